@@ -317,8 +317,11 @@ class Assessor:
                 is_trusted = self.health.has_been_healthy(instance) or self._find_terms(instance.app).is_baseline
                 may_recover = is_trusted and self.health.has_failures_left(instance)
                 return Assessment(Availability.DOWN, WaitsFor.HEALTH_CHECK, may_recover=may_recover)
-            is_unknown = self.is_inherited(instance) and not self.health.has_probed_all_checks(instance)
-            return Assessment(Availability.UNKNOWN if is_unknown else Availability.STARTING, WaitsFor.HEALTH_CHECK)
+            if self.is_inherited(instance) and not self.health.has_probed_all_checks(instance):
+                return Assessment(Availability.UNKNOWN, WaitsFor.HEALTH_CHECK)
+            # A new leader cannot know that a task in its grace period has passed the check before.
+            may_recover = self.is_inherited(instance) and self._find_terms(instance.app).is_baseline
+            return Assessment(Availability.STARTING, WaitsFor.HEALTH_CHECK, may_recover=may_recover)
 
         if instance.app.readinessChecks:
             if self.readiness.last_error(instance):

@@ -104,10 +104,9 @@ class GoodVersions:
             return
 
         good = self.records.keep_version(spec, inherits_ports=inherits_ports)
-        if release and release.target_instances and good.configuration < release.configuration:
-            record = replace(record, release=replace(release, target=good))
         earlier = tuple(filter(None, (record.last_good, *record.earlier_good)))[:_MAX_EARLIER_GOOD]
-        self.records.store(app.id, replace(record, last_good=good, earlier_good=earlier))
+        record = replace(record, last_good=good, earlier_good=earlier)
+        self.records.store(app.id, self.records.aim_at_last_good(record, app))
         self._promoted_at[app.id] = self.clock.monotonic()
 
     def record_trial(self, app: RunSpec, samples: Samples) -> None:

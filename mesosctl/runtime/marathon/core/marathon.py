@@ -112,6 +112,8 @@ from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 
 _OVERDUE_SECONDS = 30.0
 """How often Marathon looks for launches that take too long, and asks the master about unreachable tasks."""
+_NEWS_SECONDS = 2.0
+"""How long an upgrade waits for the master to report the tasks that have ended while there was no leader."""
 _MIN_BATCH_SIZE = 100
 """An app's instances are added or stopped in batches of at least this size. Other work runs between the batches."""
 _BATCHES_PER_APP = 20
@@ -598,6 +600,11 @@ class Marathon:
         self.agents.on_connected()
         self._reconcile_tasks()
         self._launcher.on_connected(framework_id, region)
+        self._clock.after(_NEWS_SECONDS + 0.01, self._continue_upgrades)
+
+    def _continue_upgrades(self) -> None:
+        for app_id in filter(self.list_deployment_ids, list(self._specs)):
+            self._reconcile_now(app_id)
 
     def on_disconnected(self) -> None:
         self._connected = False
@@ -863,7 +870,7 @@ class Marathon:
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, count=0, remove=True)
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._is_waiting_for_resize(desired, instances))
-        if awaits_probes:
+        if awaits_probes or (self._seconds_connected < _NEWS_SECONDS and any(map(self._is_inherited, instances))):
             desired = _replace(desired, keeps_running=True)
         has_mixed_routes = bool(self.release_records.get(app_id).routed)
         # A new leader assumes that there is an ingress, which may not have asked it for the routes yet.

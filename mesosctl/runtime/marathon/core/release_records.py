@@ -189,7 +189,20 @@ class ReleaseRecords:
                 if policy and policy.is_move:
                     since = record.move.since if record.move else parse_version(deployment.version)
                     record = replace(record, move=Move(since, config_version(new), new.instances))
-            self._set(app_id, record)
+            self._set(app_id, self.aim_at_last_good(record, new))
+
+    def aim_at_last_good(self, record: ReleaseRecord, spec: RunSpec) -> ReleaseRecord:
+        """Return the record, in which a release of another definition would return to the last good version.
+
+        A restart, a scaling and a rollback keep their own definition as the target, and so does a parked app.
+        """
+        release, good = record.open_release, record.last_good
+        if not (release and release.target and release.target_instances and good):
+            return record
+        is_own = is_same_definition(self.get_definition(spec.id, release.target), spec)
+        if is_own or good.configuration >= release.configuration:
+            return record
+        return replace(record, release=replace(release, target=good))
 
     def on_stopped(self, app_id: str) -> None:
         """Note that the app's deployment was cancelled without a rollback."""
@@ -223,17 +236,11 @@ class ReleaseRecords:
         if policy is None:
             return None
         release = replace(self._begin_release(record, deployment, policy, old, new), restores=restores)
-        if not (old and release.target):
+        if not (old and release.target and is_same_definition(old, new)):
             return release
 
-        returns_to_old = is_same_definition(self.get_definition(old.id, release.target), old)
-        if not is_same_definition(old, new):
-            # After overriding a restart, the target is the restarted version, which may never have worked.
-            prefers_good = returns_to_old and release.target_instances and record.last_good
-            return replace(release, target=record.last_good) if prefers_good else release
-
         # A restart must not end on another definition. If it has to protect one, it gets no rollback.
-        if returns_to_old:
+        if is_same_definition(self.get_definition(old.id, release.target), old):
             return release
         if earlier or not self._runs_alone(old):
             return replace(
@@ -248,7 +255,7 @@ class ReleaseRecords:
         policy, earlier = deployment.startup_check, record.open_release
         asks_for_outcome = policy is not None and (policy.rolls_back or policy.timeout_seconds > 0)
         if earlier and not asks_for_outcome:
-            return _continue_release(earlier, record.last_good, deployment, new.instances, overridden)
+            return _continue_release(earlier, deployment, new.instances, overridden)
         if policy is None:
             return record.release
 
@@ -288,9 +295,7 @@ class ReleaseRecords:
             return self.keep_version(old, inherits_ports=True), 0
         if good and good.configuration == config_version(old):
             return good, old.instances
-        # Cancelling a rollback can "roll back" to a version that has never run.
-        is_doubtful = good and earlier and earlier.state == ReleaseState.ROLLING_BACK
-        if earlier and earlier.target and not (earlier.added_since or is_doubtful):
+        if earlier and earlier.target and not earlier.added_since:
             return earlier.target, earlier.target_instances
         if good:
             return good, old.instances
@@ -339,15 +344,8 @@ class ReleaseRecords:
         self._on_changed(app_id)
 
 
-def _continue_release(
-    release: Release, good: KnownVersion | None, deployment: Deployment, instances: int, overridden: Collection[str]
-) -> Release:
+def _continue_release(release: Release, deployment: Deployment, instances: int, overridden: Collection[str]) -> Release:
     """Return an open release after a deployment has scaled its app to `instances`."""
-    parked = None if release.target_instances else release.target
-    # The definition with which the app was parked may never have run, so a rollback must not start it.
-    if instances and good and parked and good.configuration < parked.configuration < release.configuration:
-        release = replace(release, target=good)
-
     # Only a scaling that takes the place of the release's deployment carries the release, and is cancelled with it.
     carrier = deployment.id if release.deployment in overridden else release.deployment
     return replace(release, deployment=carrier, target_instances=instances)

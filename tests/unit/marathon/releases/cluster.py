@@ -185,7 +185,6 @@ class Cluster:
     def _elect(self, step: steps.Elect) -> None:
         if self._scenario.routes:
             self._traffic.note_election(self._marathon)
-        self._referee.note_election()
         for _ in range(step.after):
             self._agents.advance()
         self._leader = (EarlierLeader if step.is_earlier else Leader)(self._store, self._agents, self._check_kill)

@@ -105,8 +105,6 @@ class Referee:
         """The apps and versions of which Marathon must have seen an instance pass its trial."""
         self._commands: dict[tuple[str, str], str] = {}
         """The command that each app had at each of Marathon's timestamps."""
-        self._inherited_in_grace: set[str] = set()
-        """The tasks that were in their grace period at the last election. If they falter, they seem to be starting."""
         self._relearned_at: dict[str, float] = {}
         """When the successor of Marathon 0.8.0 has had the time to rebuild its records."""
 
@@ -155,10 +153,6 @@ class Referee:
         if is_protected and is_last_good:
             app.owed = min(self._compute_minimum(app.definition), self._count_working(task.app))
 
-    def note_election(self) -> None:
-        tasks = self._agents.tasks.values()
-        self._inherited_in_grace = {one.id for one in tasks if one.age < one.timings.start + one.timings.spare_grace}
-
     def note_end_of_earlier_leader(self, seen_running: set[str]) -> None:
         """Note what the next leader cannot know. `seen_running` has the tasks that are stored as running."""
         self._too_short_lived.clear()
@@ -191,8 +185,6 @@ class Referee:
     def check_kill(self, task: Task) -> None:
         is_known_to_work = self._works(task) and task.age > task.starts_after + self._get_probe_seconds(task.app)
         if task.id in self.requested_kills or not (is_known_to_work and task.program.is_sound):
-            return
-        if task.has_faltered and task.id in self._inherited_in_grace:
             return
 
         app = self.apps[task.app]
@@ -240,6 +232,8 @@ class Referee:
                 self.object_to(id, Invariant.PROGRESS, f"{app.definition.cmd} is rolled back")
             if definition.instances not in (app.definition.instances, app.count_before_drain):
                 self.object_to(id, Invariant.ROLLBACK, f"the rollback scales to {definition.instances}")
+            if any(self.apps[one].must_roll_back and one not in changed for one in self._list_released_with(id)):
+                self.object_to(id, Invariant.ROLLBACK, "it is rolled back without the other apps of its request")
             if not app.is_restarted:
                 self._check_target(definition)
             elif definition.cmd != app.definition.cmd:

@@ -122,6 +122,10 @@ NAMED = {
     "a release is overridden while the old instances fail health checks": Scenario(
         (Apply(CRASHES_LATE, stable=30), Falter(), Wait(5), Apply(SLOW, force=True)), CHECKED
     ),
+    "a new leader finds good instances that falter in their grace period": Scenario(
+        (Apply(CRASHES_LATE, stable=30), Falter(), Elect(), Wait(8), Apply(SLOW, force=True)),
+        Shape(has_health_check=True, timings=Timings(spare_grace=140, interval=5, max_failures=5)),
+    ),
     "a version starts late in its grace period": Scenario(
         (Apply(SLOW),), Shape(has_health_check=True, timings=Timings(start=100, spare_grace=140, interval=2))
     ),
@@ -245,6 +249,9 @@ NAMED = {
         ),
         Shape(has_health_check=True, minimum_capacity=0.0),
         Shape(first=SLOW, depends_on_web=True),
+    ),
+    "a request reaches a new leader before the news of an ended task": Scenario(
+        (Apply(SLOW), Wait(12), Kill(), Elect(after=100), Apply(WORKS, sender=PLAIN, force=True))
     ),
     "scaling down follows a kill": Scenario((Kill(), Scale(1)), Shape(first=SLOW)),
     "tasks have started while there was no leader": Scenario(
