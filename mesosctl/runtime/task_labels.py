@@ -11,10 +11,12 @@ CHECK_HOST = "mesosctl.health-check.host"
 """On a task: the host name that its HTTP health check sends."""
 CHECK_REPORTS_EARLY = "mesosctl.health-check.reports-early"
 """On a task: health checks that fail during the grace period are reported too. These status updates have a message, but
-no `healthy` field.
+no `healthy` field. A success has a message if it is only a redirect.
 """
 CHECK_STARTS_EARLY = "mesosctl.health-check.starts-early"
 """On a task: its health check is already tried during the initial delay. Failures in that time are ignored."""
+STOPS_PARENTS_FIRST = "mesosctl.stops-parents-first"
+"""On a task: its processes get SIGTERM in the order of `process/stop_order.py`, and not all at once."""
 KILLED_AFTER = "mesosctl.killed-after"
 """On the last status of a task that had to be killed because it did not stop in time: its grace period, in seconds."""
 HOST_SHUTDOWN = "mesosctl.host-shutdown"

@@ -16,31 +16,11 @@ import os
 from contextlib import suppress
 from pathlib import Path
 from signal import Signals
-from typing import NamedTuple
 
 from mesosctl.runtime.process.processes import find_descendants
+from mesosctl.runtime.process.stop_order import ProcessStatus, read_status
 
-_SHELLS = (b"sh", b"ash", b"bash", b"dash", b"ksh", b"zsh")
 _POLL_SECONDS = 0.1
-
-
-class _Process(NamedTuple):
-    """What /proc reports about a running process."""
-
-    parent: int
-    is_shell: bool
-    caught: int
-    """The bit mask of the signals for which the process has a handler. Signal N is bit N - 1."""
-    ignored: int
-    """The bit mask of the signals that the process ignores."""
-
-    def handles(self, number: int) -> bool:
-        """Return whether the process has its own handler for a signal."""
-        if self.is_shell and number == Signals.SIGINT:
-            # Every shell has a handler for SIGINT, so that handler does not show whether the script has a `trap`.
-            # Assume that a script that traps SIGINT also traps SIGTERM, and test SIGTERM instead.
-            number = Signals.SIGTERM
-        return bool(self.caught >> (number - 1) & 1)
 
 
 def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: bool) -> bool:
@@ -55,7 +35,7 @@ def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: boo
             # The engine runs in a virtual machine, so on this host the pid belongs to another process.
             return False
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-        command = _read_process(int(children[0]) if has_init and children else pid)
+        command = read_status(int(children[0]) if has_init and children else pid)
         if command is None or not command.is_shell or _has_trap(command, stop_signal):
             return False
         os.kill(pid, Signals.SIGSTOP)
@@ -67,13 +47,13 @@ def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: boo
 async def stop_programs(frozen_pid: int, stop_signal: int) -> None:
     """Send the stop signal to the descendants of `frozen_pid`, parents first, and return when all have exited."""
     signalled: set[int] = set()
-    living: dict[int, _Process] = {}
+    living: dict[int, ProcessStatus] = {}
     listed: set[int] | None = None
     while True:
         # Also include the processes that were found in earlier rounds. If the container shares the host's PID
         # namespace, orphans are adopted by the host's init, and are no longer descendants of the frozen process.
         previously_listed, listed = listed, {*living, *find_descendants(frozen_pid, *living)}
-        living = {pid: process for pid in listed if (process := _read_process(pid))}
+        living = {pid: process for pid in listed if (process := read_status(pid))}
         # Finish only after two equal listings in a row, because a single listing can miss the children of a process
         # that is just exiting.
         if not living and listed == previously_listed:
@@ -98,26 +78,6 @@ def parse_signal(name: str) -> int:
     return Signals.__members__.get(f"SIG{name.upper().removeprefix('SIG')}", Signals.SIGTERM)
 
 
-def _has_trap(shell: _Process, stop_signal: int) -> bool:
+def _has_trap(shell: ProcessStatus, stop_signal: int) -> bool:
     """Return whether a shell handles the stop signal or ignores SIGTERM."""
     return shell.handles(stop_signal) or bool(shell.ignored >> (Signals.SIGTERM - 1) & 1)
-
-
-def _read_process(pid: int) -> _Process | None:
-    """Read a process's parent and signal masks from /proc. Return None if it has exited."""
-    try:
-        lines = Path(f"/proc/{pid}/status").read_bytes().splitlines()
-        program = Path(f"/proc/{pid}/cmdline").read_bytes().partition(b"\0")[0]
-    except OSError:
-        return None
-
-    status = {name: value.strip() for name, _, value in (line.partition(b":") for line in lines)}
-    # A zombie (Z) or dead (X) process still counts as running while it has other threads.
-    if status[b"State"].startswith((b"Z", b"X")) and int(status[b"Threads"]) <= 1:
-        return None
-    return _Process(
-        parent=int(status[b"PPid"]),
-        is_shell=os.path.basename(program) in _SHELLS,
-        caught=int(status[b"SigCgt"], 16),
-        ignored=int(status[b"SigIgn"], 16),
-    )

@@ -58,6 +58,9 @@ class CommandProgram(AgentLink):
     def signal(self, number: int) -> None:
         self._process.signal(number)
 
+    def terminate_rest(self) -> None:
+        self._process.terminate_rest()
+
     def prober(self) -> CheckProber:
         """Return the object that carries out the task's checks and health checks."""
         # Imported only here, because most tasks have no checks.

@@ -23,6 +23,7 @@ from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, log, 
 from mesosctl.runtime.executor.checks.probes import IndirectProber
 from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.default_core import DefaultExecutor
+from mesosctl.runtime.process.stop_order import PARENTS_FIRST_VARIABLE
 from mesosctl.runtime.process.task_process import role_environment
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.basics import ContainerID
@@ -31,6 +32,7 @@ from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Env
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.sandbox_files import directory_in_sandbox
+from mesosctl.runtime.task_labels import STOPS_PARENTS_FIRST, label_value
 
 
 class AgentCallError(Exception):
@@ -245,13 +247,12 @@ def build_launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
 
 
 def build_task_command(task: TaskInfo) -> CommandInfo:
-    """Return the command of a task's container, with the variable MESOS_ALLOCATION_ROLE added to its environment."""
+    """Return the command of a task's container, with variables for its role and for the order in which it stops."""
     command = task.command or CommandInfo()
     task_variables = command.environment.variables if command.environment else ()
-    role_variables = tuple(
-        Environment.Variable(name=name, value=value) for name, value in role_environment(task).items()
-    )
-    return replace(command, environment=Environment((*role_variables, *task_variables)))
+    order = {PARENTS_FIRST_VARIABLE: "true"} if label_value(task.labels, STOPS_PARENTS_FIRST) else {}
+    added = (Environment.Variable(name=name, value=value) for name, value in (role_environment(task) | order).items())
+    return replace(command, environment=Environment((*added, *task_variables)))
 
 
 def build_task_container(task: TaskInfo) -> ContainerInfo | None:

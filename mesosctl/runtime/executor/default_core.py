@@ -23,6 +23,7 @@ from mesosctl.runtime.executor.task_life import (
     grace_seconds,
     has_killing_state,
 )
+from mesosctl.runtime.process.stop_order import CONTINUE_SIGNAL
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerStatus, KillPolicy
@@ -82,6 +83,9 @@ class _Member:
 
     def signal(self, number: int) -> None:
         self.effects.signal(self.container_id, number)
+
+    def terminate_rest(self) -> None:
+        self.signal(CONTINUE_SIGNAL)
 
     def prober(self) -> CheckProber:
         return self.effects.prober(self.container_id)

@@ -130,6 +130,9 @@ class DockerProgram(CommandProgram):
     def signal(self, number: int) -> None:
         self._docker.signal(number)
 
+    def terminate_rest(self) -> None:
+        """Do nothing, because a container's first process decides when its children stop."""
+
     def prober(self) -> IndirectProber:
         address = self._docker.container.address
         return IndirectProber(

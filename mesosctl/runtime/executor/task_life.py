@@ -27,12 +27,14 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerStatus, KillPolicy
 from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.tasks import CheckStatusInfo, TaskInfo, TaskState, TaskStatus
-from mesosctl.runtime.task_labels import KILLED_AFTER
+from mesosctl.runtime.task_labels import KILLED_AFTER, STOPS_PARENTS_FIRST, label_value
 
 if TYPE_CHECKING:
     from mesosctl.runtime.executor.checks.machine import CheckProber, TaskChecks
 
 DEFAULT_KILL_GRACE_SECONDS = 3.0
+_REST_SHARE, _MIN_REST_SECONDS = 0.2, 1.0
+"""How much of the grace period is left for the processes whose parents have not stopped them."""
 
 Reason = TaskStatus.Reason
 
@@ -42,6 +44,9 @@ class TaskCommand(Protocol):
 
     def signal(self, number: int) -> None:
         """Send a signal to the command's processes."""
+
+    def terminate_rest(self) -> None:
+        """Send SIGTERM to the processes that were left to their parents; see `STOPS_PARENTS_FIRST`."""
 
     def prober(self) -> CheckProber:
         """Return the object that runs the task's checks and health checks."""
@@ -85,6 +90,8 @@ class TaskLife:
         self._is_signal_pending = False
         self._sigkill_timer: Timer | None = None
         """The timer that sends SIGKILL at the end of the grace period."""
+        self._rest_timer: Timer | None = None
+        """The timer that calls `terminate_rest` shortly before that."""
         self._completion_timer: Timer | None = None
         """The timer that kills the task when its `max_completion_time` is over."""
         self._overdue = False
@@ -215,11 +222,16 @@ class TaskLife:
         self._schedule_sigkill()
 
     def _schedule_sigkill(self) -> None:
-        """Replace the timer for SIGKILL. While SIGTERM is still waiting to be delivered, only cancel the timer."""
-        if self._sigkill_timer:
-            self._sigkill_timer.cancel()
+        """Replace the timers of the grace period. While SIGTERM is still waiting to be delivered, only cancel them."""
+        for timer in filter(None, (self._sigkill_timer, self._rest_timer)):
+            timer.cancel()
         if self.is_alive and self._grace_started_at is not None and not self._is_signal_pending:
             seconds_left = self._grace_started_at + self._kill_grace - self._clock.monotonic()
+            if label_value(self.info.labels, STOPS_PARENTS_FIRST):
+                rest_seconds = max(_REST_SHARE * self._kill_grace, _MIN_REST_SECONDS)
+                self._rest_timer = self._clock.after(
+                    max(0.0, seconds_left - rest_seconds), self._command.terminate_rest
+                )
             self._sigkill_timer = self._clock.after(max(0.0, seconds_left), self._send_sigkill)
 
     def _send_sigkill(self) -> None:
@@ -254,7 +266,7 @@ class TaskLife:
         """Record that the command is gone, and stop the checks and timers."""
         self.is_alive = self._is_running = False
         self._stop_checks()
-        for timer in (self._sigkill_timer, self._completion_timer):
+        for timer in (self._sigkill_timer, self._rest_timer, self._completion_timer):
             if timer:
                 timer.cancel()
 

@@ -6,6 +6,7 @@
 | `task_process` | Runs a task's command, and builds its environment. |
 | `user` | Switches to the user of a task. |
 | `processes` | Finds, measures and kills processes. |
+| `stop_order` | Sends SIGTERM to a task's processes, parents first. |
 | `exits` | Waits for a process to exit. |
 | `control_groups` | Reads control groups, and converts `cpus` to a CPU weight. |
 """

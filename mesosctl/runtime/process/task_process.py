@@ -24,10 +24,12 @@ from contextlib import suppress
 
 from mesosctl.runtime.process.exits import watch_exit
 from mesosctl.runtime.process.processes import adopt_orphans, children_of_self, find_descendants, signal_all
+from mesosctl.runtime.process.stop_order import OrderedStop
 from mesosctl.runtime.process.user import build_user_arguments
 from mesosctl.runtime.protocol.containers import CommandInfo, Environment, TTYInfo
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.secret_values import secret_data
+from mesosctl.runtime.task_labels import STOPS_PARENTS_FIRST, label_value
 
 _NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),)
 """The file action for `posix_spawn` that makes /dev/null the standard input."""
@@ -60,6 +62,7 @@ class TaskProcess:
         It is set when the command exits, and is reset to None when the end of the task is reported.
         """
         self._kill_timeout: asyncio.TimerHandle | None = None
+        self._ordered_stop: OrderedStop | None = None
 
     def adopt_orphans(self) -> None:
         """Become a subreaper, and count all descendants of this process as part of the task. Raises OSError.
@@ -89,6 +92,7 @@ class TaskProcess:
         # Store the task's environment, so that the commands of health checks get it too.
         self._environment = with_environment({**self._environment, **role_environment(task)}, task.command.environment)
         _expose_proxy_settings(self._environment)
+        self._ordered_stop = OrderedStop() if label_value(task.labels, STOPS_PARENTS_FIRST) else None
 
         tty = task.container.tty_info if task.container else None
         if tty:
@@ -116,10 +120,18 @@ class TaskProcess:
         return code if code >= 0 else 128 - code
 
     def signal(self, number: int) -> None:
-        """Signal all processes of the task."""
+        """Signal all processes of the task. If the task has asked for that, SIGTERM goes to the parents first."""
         self._is_stopping = number != signal.SIGKILL
-        signal_all(self._pid, find_descendants(os.getpid()) if self._is_subreaper else (), number)
+        pids = find_descendants(os.getpid()) if self._is_subreaper else ()
+        if self._ordered_stop and number == signal.SIGTERM:
+            self._ordered_stop.begin(self._pid, pids)
+        else:
+            signal_all(self._pid, pids, number)
         self._reap_and_finish()
+
+    def terminate_rest(self) -> None:
+        if self._ordered_stop:
+            self._ordered_stop.terminate_rest()
 
     def _spawn(self, command: CommandInfo, terminal: Terminal | None = None) -> int:
         """Start a command as the task's user, in a new process group, and return its pid.

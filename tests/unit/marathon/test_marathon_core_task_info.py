@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
-from mesosctl.runtime.marathon.core.task_info import make_task_info
+from mesosctl.runtime.marathon.core.task_info import STOP_LABELS, make_task_info
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.codec import MediaType, encode
 from mesosctl.runtime.protocol.tasks import TaskInfo
@@ -211,7 +211,7 @@ def test_labels_files_user_and_grace() -> None:
         "y",
     )
     assert task.labels
-    assert [(label.key, label.value) for label in task.labels.labels] == [("a", "b")]
+    assert [(label.key, label.value) for label in task.labels.labels] == [("a", "b"), *STOP_LABELS.items()]
     assert task.kill_policy
     assert task.kill_policy.grace_period
     assert task.kill_policy.grace_period.nanoseconds == 3 * 10**9

@@ -54,6 +54,7 @@ from mesosctl.runtime.process.processes import (
     signal_all,
     start_time,
 )
+from mesosctl.runtime.process.stop_order import CONTINUE_SIGNAL, PARENTS_FIRST_VARIABLE, OrderedStop
 from mesosctl.runtime.process.task_process import command_line, with_environment, wrap_in_setsid
 from mesosctl.runtime.process.user import build_user_arguments, user_variables
 from mesosctl.runtime.protocol.basics import ContainerID
@@ -116,6 +117,7 @@ class NestedContainer:
 
     During that period, the container's other processes may outlive its first process.
     """
+    ordered_stop: OrderedStop = field(default_factory=OrderedStop)
     has_first_process: bool = True
     """False once the first process has exited."""
     ended: asyncio.Future[int | None] = field(default_factory=lambda: asyncio.get_running_loop().create_future())
@@ -311,7 +313,10 @@ class NestedContainers:
         return await asyncio.shield(self.find(container_id).ended)
 
     def kill(self, container_id: ContainerID, number: int = signal.SIGKILL) -> None:
-        """Send the signal `number` to all processes of a container. Raises NotFoundError."""
+        """Send the signal `number` to all processes of a container. Raises NotFoundError.
+
+        A container with `PARENTS_FIRST_VARIABLE` gets SIGTERM in the order of `stop_order.py`.
+        """
         container = self.find(container_id)
         if container.ended.done():
             return
@@ -321,19 +326,28 @@ class NestedContainers:
             self._destroy(container)
             return
 
+        is_ordered = PARENTS_FIRST_VARIABLE in container.surroundings.environment
+        if is_ordered and number == CONTINUE_SIGNAL and container.ordered_stop.has_begun:
+            container.ordered_stop.terminate_rest()
+            return
+
         cgroup_pids = self._groups.processes(container_id)
         # SIGTERM begins a grace period, in which the other processes may outlive the first process. That is possible
         # only with a control group, because the agent needs the group to find those processes.
         container.is_stopping = number == signal.SIGTERM and cgroup_pids is not None
-        # The arguments of `signal_all` are a process group (or None), additional pids and the signal. If the container
-        # has no control group, its pids are found by their Unix session (`find_members`) or by their ancestry.
+        # If the container has no control group, its pids are found by their Unix session or by their ancestry.
         if container.is_forking:
             # The first process only waits for the command, so the signal goes to the other processes.
-            signal_all(None, (cgroup_pids or find_members(container.pid)) - {container.pid}, number)
+            group, pids = None, (cgroup_pids or find_members(container.pid)) - {container.pid}
         elif container.has_first_process:
-            signal_all(container.pid, cgroup_pids or find_descendants(container.pid), number)
+            group, pids = container.pid, cgroup_pids or {container.pid, *find_descendants(container.pid)}
         else:
-            signal_all(None, cgroup_pids or (), number)
+            group, pids = None, cgroup_pids or set()
+
+        if is_ordered and number == signal.SIGTERM:
+            container.ordered_stop.begin(group, pids)
+        else:
+            signal_all(group, pids, number)
 
     def _destroy(self, container: NestedContainer) -> None:
         """Send SIGKILL to all processes of a container, which also ends any grace period."""

@@ -17,6 +17,7 @@ from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.runtime.marathon.core.task_info import (
     DEFAULT_BRIDGE,
+    STOP_LABELS,
     make_check_labels,
     make_command_info,
     make_environment,
@@ -118,7 +119,7 @@ def make_task_group(
             container=_make_container_info(pod, container, secrets),
             health_check=_make_health_check(container.healthCheck, container_ports) if container.healthCheck else None,
             kill_policy=make_container_kill_policy(pod, container, volume_grace_period),
-            labels=make_labels({**pod.labels, **container.labels, **_make_check_labels(container.healthCheck)}),
+            labels=make_labels(pod.labels | container.labels | STOP_LABELS | _make_check_labels(container.healthCheck)),
             discovery=_make_discovery_info(pod, container_ports),
             limits=make_limits(container.resourceLimits),
         )

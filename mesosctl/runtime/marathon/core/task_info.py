@@ -41,7 +41,7 @@ from mesosctl.runtime.protocol.containers import (
 )
 from mesosctl.runtime.protocol.resources import Image, Value, Volume
 from mesosctl.runtime.protocol.tasks import DiscoveryInfo, ExecutorInfo, Port, Ports, TaskInfo
-from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY
+from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY, STOPS_PARENTS_FIRST
 from mesosctl.shared.marathon_model import (
     App,
     AppHealthCheck,
@@ -54,6 +54,7 @@ from mesosctl.shared.marathon_model import (
 from mesosctl.shared.marathon_model import AppVolume as AppVolume
 from mesosctl.shared.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpCheck
 
+STOP_LABELS = {STOPS_PARENTS_FIRST: "true"}
 _COMMAND_EXECUTORS = ("", "//cmd")
 """The values of an app's `executor` that select Mesos' default executor for commands."""
 DEFAULT_BRIDGE = "mesos-bridge"
@@ -105,6 +106,8 @@ def make_task_info(
     health_check = next(filter(is_run_by_agent, app.healthChecks), None)
     executor = app.executor or options.executor
     has_custom_executor = executor not in _COMMAND_EXECUTORS
+    is_plain_command = not (has_custom_executor or (app.container and app.container.docker))
+    labels = app.labels | (STOP_LABELS if is_plain_command else {})
     return TaskInfo(
         name=to_dotted_name(app.id),
         task_id=TaskID(task_id),
@@ -117,7 +120,7 @@ def make_task_info(
         check=_make_agent_check(app, match.ports),
         kill_policy=make_kill_policy(app, options),
         data=app.cmd.encode() if has_custom_executor and app.cmd else None,
-        labels=make_labels(app.labels | (make_check_labels(health_check.host) if health_check else {})),
+        labels=make_labels(labels | (make_check_labels(health_check.host) if health_check else {})),
         discovery=_make_discovery_info(app, match.ports),
         limits=make_limits(app.resourceLimits),
     )
