@@ -114,8 +114,10 @@ test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a s
 compiled: $(VENV)/.ready
 	$(BIN)/python -m compileall -q -j 0 mesosctl tests
 
+# The releases' simulation passes or fails on fixed seeds, so it keeps the order of sets. Its fresh seeds only report.
 fuzz: $(VENV)/.ready  ## The unit tests with generated cases that are new each time
-	MESOSCTL_TESTS_BY_CHANCE=1 $(BIN)/pytest tests/unit
+	MESOSCTL_TESTS_BY_CHANCE=1 $(UNIT_TESTS)/marathon/releases
+	MESOSCTL_TESTS_BY_CHANCE=1 $(BIN)/pytest tests/unit --ignore tests/unit/marathon/releases
 
 # The newest Python measures branches with sys.monitoring, which hardly slows the tests. A failed test still leaves a report.
 coverage: TESTS = tests/unit -m 'not needs and not slow'

@@ -41,6 +41,7 @@ from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
+from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS
 
 _ROLLBACK_RESULT_TEXTS = {
     RollbackResult.RESTORED: "is rolled back",
@@ -249,7 +250,7 @@ class AppsRelease:
         kept_secrets = self._plan.secret_undo.report_as_kept()
         try:
             # This fills `requests.results` with what the rollback does to each app, by id.
-            retry_while_unavailable(requests.roll_back)
+            self._send_rollback(cause.id if isinstance(cause, ReleaseFailed) else "")
             self._emit(RollbackBegan(results=dict(requests.results), secrets=kept_secrets))
             reports = self._await_rollback() if self._options.wait else ()
             kept_volumes = retry_while_unavailable(self._describe_kept_volumes)
@@ -278,6 +279,29 @@ class AppsRelease:
         for report in reports:
             lines += describe_restored_version(self._connection, report.state)
         return make_rolled_back_error(cause, [*(secret.text for secret in kept_secrets), *lines, *kept_volumes])
+
+    def _send_rollback(self, failed: str) -> None:
+        """Send the requests of the rollback in their order. After Ctrl-C, send the remaining ones at once."""
+        try:
+            retry_while_unavailable(lambda: self._requests.roll_back(failed, self._await_return))
+        except KeyboardInterrupt:
+            with suppress(MesosctlError):
+                self._requests.roll_back(failed, lambda _: None)
+            raise
+
+    def _await_return(self, changes: Sequence[SpecChange]) -> None:
+        """Wait until these changes are undone, but not beyond their start-up time, nor once they have failed."""
+        definitions = {change.id: change.before for change in changes}
+        if self._options.wait:
+            with suppress(DeploymentError):
+                self.tracker.watch(
+                    list(definitions),
+                    [],
+                    f"roll back {', '.join(definitions)}",
+                    WaitGoal(),
+                    failure_detector=self.tracker.make_lenient_failure_detector(definitions),
+                    timeout=max(LISTEN_SECONDS, specs.find_longest_grace(*definitions.values())),
+                )
 
     def _describe_kept_volumes(self) -> list[str]:
         """Return a line for each volume that a restored app has kept from the failed release."""

@@ -50,6 +50,8 @@ class ReleasePlan(AppsPlan):
     groups: tuple[GroupChange, ...] = ()
     waves: tuple[tuple[SpecChange, ...], ...] = ()
     """The changes in the order in which they are sent. Each wave must be ready before the next wave is sent."""
+    dependencies: Collection[tuple[str, str]] = ()
+    """The id of each changed app or pod with the id of another that it depends on."""
     old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The names of the changed secrets whose old values are still in use, by the id of the app that is not
     restarted.
@@ -190,6 +192,7 @@ def complete_plan(
         plan,
         pending=bool(plan.released or plan.groups or pruned),
         waves=_split_into_waves(plan.released, dependencies),
+        dependencies=tuple(_pair_dependencies(plan.released, dependencies)),
         warnings=(
             *tree.warnings,
             *_warn_of_suspended_apps(connection, plan),
@@ -258,13 +261,10 @@ def _split_into_waves(
     dependencies of each group, by id.
     """
     # Each edge is (id, the id that it depends on, whether either of the two is a pod).
-    edges: list[tuple[str, str, bool]] = []
-    for change in changes:
-        for target in _list_dependencies(change, group_dependencies):
-            for needed in changes:
-                if needed.id == target or is_below(needed.id, target):
-                    has_pod = specs.is_pod(change.after) or specs.is_pod(needed.after)
-                    edges.append((change.id, needed.id, has_pod))
+    pods = {change.id for change in changes if specs.is_pod(change.after)}
+    edges = [
+        (id, needed, id in pods or needed in pods) for id, needed in _pair_dependencies(changes, group_dependencies)
+    ]
 
     wave_by_id = {change.id: 0 for change in changes}
     if any(has_pod for _, _, has_pod in edges):
@@ -276,6 +276,15 @@ def _split_into_waves(
 
     numbers = sorted(set(wave_by_id.values()))
     return tuple(tuple(change for change in changes if wave_by_id[change.id] == number) for number in numbers)
+
+
+def _pair_dependencies(
+    changes: Sequence[SpecChange], group_dependencies: Mapping[str, Sequence[str]]
+) -> Iterator[tuple[str, str]]:
+    """Yield the id of each change with the id of each other change that it depends on."""
+    for change in changes:
+        for target in _list_dependencies(change, group_dependencies):
+            yield from ((change.id, one.id) for one in changes if one.id == target or is_below(one.id, target))
 
 
 def _list_dependencies(change: SpecChange, group_dependencies: Mapping[str, Sequence[str]]) -> list[str]:

@@ -5,7 +5,8 @@ order of their dependencies. Each pod needs its own deployment. So if a dependen
 the release in several "waves", one after the other.
 
 Marathon rolls back the existing apps of a failed deployment by itself. This module undoes the rest: new apps, other
-waves, a release whose command has timed out, and everything if the leader keeps no record of releases.
+waves, a release whose command has timed out, and everything if the leader keeps no record of releases. What it
+undoes app by app follows the order of Marathon's rollbacks: the failed app, dependents, dependencies, new apps.
 
 The best way to roll back is to cancel the deployment, because that keeps the old instances that still run. But
 cancelling also destroys whatever the deployment created, including persistent volumes. A new app or pod with volumes is
@@ -18,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from mesosctl.apps.inspection.diff import list_differences
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes
@@ -32,7 +33,7 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseStatus
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.support.polling import retry
@@ -44,6 +45,16 @@ LEADER_SECONDS = 60.0
 Answer = TypeVar("Answer")
 Sent = tuple[Deployment, Sequence[SpecChange]]
 """A deployment that has been started, and the changes that it carries out."""
+
+
+class _Undo(NamedTuple):
+    """A change that needs a request of its own to be undone."""
+
+    change: SpecChange
+    deployment: Deployment
+    release: ReleaseStatus | None
+    is_ordered_by_marathon: bool
+    """Whether Marathon is rolling back the rest of the deployment. It then stops a new app only afterwards."""
 
 
 class ReleaseRequests:
@@ -129,13 +140,14 @@ class ReleaseRequests:
                 self.sent.append((deployment, [change]))
                 yield self.sent[-1]
 
-    def roll_back(self) -> None:
+    def roll_back(self, failed: str, await_return: Callable[[Sequence[SpecChange]], None]) -> None:
         """Send the requests that undo the release, and record them in `results` and `undo_deployments`.
 
+        `failed` is the id of the app or pod that has failed, or "". `await_return` waits for changes to be undone.
         Whatever is already undone is skipped, so this method can be called again after a failure.
         """
-        for deployment, changes in reversed(self.sent):
-            self._undo_deployment(deployment, changes)
+        pending = [undo for sent in reversed(self.sent) for undo in self._undo_deployment(*sent)]
+        self._undo_in_order(pending, failed, await_return)
 
         # Clean up the apps and pods that `prepare` has created, but whose real deployment was never sent.
         for change in self._plan.released:
@@ -174,8 +186,8 @@ class ReleaseRequests:
         for _ in watch_deployments(self._marathon, [change.id], [deployment], WaitGoal(), timeout=LEADER_SECONDS):
             pass
 
-    def _undo_deployment(self, deployment: Deployment, changes: Sequence[SpecChange]) -> None:
-        """Undo what Marathon has not rolled back: by cancelling the deployment if possible, or else app by app."""
+    def _undo_deployment(self, deployment: Deployment, changes: Sequence[SpecChange]) -> list[_Undo]:
+        """Cancel a deployment that Marathon has not rolled back, if possible. Return what remains to be undone."""
         releases = self._adopt_rollbacks(deployment, changes)
         if not any(change.id in self.results for change in changes):
             # A forced change takes its app out of the deployment, so cancelling does nothing to that app.
@@ -184,9 +196,41 @@ class ReleaseRequests:
                 # Marathon may have begun its own rollback in the meantime.
                 releases = self._adopt_rollbacks(deployment, changes)
 
-        for change in changes:
-            if change.id not in self.results:
-                self.results[change.id] = self._undo_change(change, deployment, releases.get(change.id))
+        is_ordered = any(release.state == ReleaseState.ROLLING_BACK for release in releases.values())
+        remaining = (change for change in changes if change.id not in self.results)
+        return [_Undo(change, deployment, releases.get(change.id), is_ordered) for change in remaining]
+
+    def _undo_in_order(
+        self, pending: list[_Undo], failed: str, await_return: Callable[[Sequence[SpecChange]], None]
+    ) -> None:
+        """Undo these changes one by one, each after the apps and pods that may need it have returned."""
+        dependencies, awaited = set(self._plan.dependencies), set[str]()
+
+        def rank(undo: _Undo) -> tuple[bool, bool, bool]:
+            is_needed = any((other.change.id, undo.change.id) in dependencies for other in pending)
+            return undo.change.id != failed, undo.change.kind is ChangeKind.CREATE, is_needed
+
+        while pending:
+            pending.remove(undo := min(pending, key=rank))
+            change, is_new = undo.change, undo.change.kind is ChangeKind.CREATE
+            restored = (one for one in self._plan.released if self.results.get(one.id) is RollbackResult.RESTORED)
+            users = [
+                one for one in restored if one.id not in awaited and (is_new or (one.id, change.id) in dependencies)
+            ]
+            if users and change.id != failed and not (is_new and undo.is_ordered_by_marathon):
+                await_return(users)
+                awaited.update(one.id for one in users)
+
+            try:
+                self.results[change.id] = self._undo_change(change, undo.deployment, undo.release)
+            except MesosctlError as error:
+                # A new app may have taken a name that the earlier definition needs.
+                new = [other for other in pending if other.change.kind is ChangeKind.CREATE]
+                if may_have_taken_effect(error) or not new:
+                    raise
+                for other in new:
+                    self.results[other.change.id] = self._undo_change(other.change, other.deployment, other.release)
+                pending = [undo, *(other for other in pending if other not in new)]
 
     def _adopt_rollbacks(self, deployment: Deployment, changes: Sequence[SpecChange]) -> dict[str, ReleaseStatus]:
         """Record the changes that Marathon has rolled back, and return its records of this release, by app id."""

@@ -137,9 +137,10 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
             title = f"roll back {change.id}"
             tracker.follow_release(change.after, deployment, title, Reached.ROLLED_BACK, starts_new_code=has_instances)
         except ReleaseFailed as error:
-            fix = (
-                f"version {plan.version} does not work either; see: {connection.format_command(f'history {change.id}')}"
-            )
+            fix = f"version {plan.version} does not work; see: {connection.format_command(f'history {change.id}')}"
+            if not plan.deployment_id_to_cancel and deployments.list_in_progress(connection.marathon, [change.id]):
+                cancel = connection.format_command(f"cancel {change.id}")
+                fix += f"\n  The rollback keeps trying, and blocks other changes. To undo it, run: {cancel}"
             raise MesosctlError(error.what, fix=fix) from None
         return tracker.conclude()
 

@@ -313,6 +313,7 @@ class DeploymentTracker:
         failure_detector: FailureDetector | None = None,
         explains_crashes: bool = False,
         finds_causes: bool = False,
+        timeout: float | None = None,
     ) -> None:
         """Poll Marathon and emit each snapshot until the goal is reached. Raises DeploymentError.
 
@@ -326,7 +327,7 @@ class DeploymentTracker:
         self.emit(WatchBegan(title=title, ids=tuple(ids)))
         try:
             for snapshot in watch_deployments(
-                self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout
+                self.connection.marathon, ids, deployments, goal, timeout=timeout or self.options.timeout
             ):
                 self.last = snapshot
                 # The counts of a restored version would read as if the release had succeeded.

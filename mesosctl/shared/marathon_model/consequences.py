@@ -88,7 +88,7 @@ def _list_notes(before: RunSpec | None, after: RunSpec, ingress: IngressFacts | 
         seconds = compute_start_seconds(after) + PATIENCE
         yield f"with its volume, a failing check can keep an instance down for about {seconds:g} s before a rollback"
     if is_routed and isinstance(before, App) and isinstance(after, App) and find_own_routing(before, after):
-        yield "the routes change once the new version works, but a URL or port that another app claims moves at once"
+        yield "the routes change once the new version works, and a URL that another app takes over once that app works"
     if ingress:
         yield from _describe_new_restrictions(before, after)
         yield from describe_lifted_restrictions(before, after)

@@ -83,11 +83,12 @@ def compute_interim_routes(old: App, new: App) -> tuple[IngressRoute, ...]:
     routes = []
     for route in list_routes(old):
         successors = [new_routes[index] for index in heirs[route.index] if index in new_routes]
-        routes.append(_add_restrictions(route, successors))
+        routes.append(add_restrictions(route, successors))
     return tuple(routes)
 
 
-def _add_restrictions(route: IngressRoute, successors: Sequence[IngressRoute]) -> IngressRoute:
+def add_restrictions(route: IngressRoute, successors: Sequence[IngressRoute]) -> IngressRoute:
+    """Return the route with the passwords, networks and narrower groups of other routes. The last one decides."""
     for new in successors:
         is_narrower = set(new.groups) <= {*route.groups, INTERNAL}
         route = replace(

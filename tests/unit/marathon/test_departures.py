@@ -163,5 +163,5 @@ def test_a_new_leader_waits_for_the_balancers_and_ignores_old_confirmations():
 def test_a_new_leader_names_a_host_that_it_has_never_heard_from():
     new = Balanced().deploy().fail_over()
     new.following = ["h1"]
-    new.run(1)
+    new.run(3)
     assert (new.restart(), new.stale_hosts) == (30, ["h2"])

@@ -47,11 +47,10 @@ def start_site(answers=None, **fields):
 
 def list_served(site):
     """Return the commands of the tasks that are ready at each URL."""
-    table, served = site.marathon.routes, {}
-    for app in table.served.values():
-        for route in (table.make_live_route(app, one).route for one in app.exposure.routes):
-            ready = (site.marathon.find_instance(one.task) for one in route.upstreams if one.state == "ready")
-            served |= dict.fromkeys(IngressFacts().urls(route), " ".join(sorted(one.app.cmd for one in ready)))
+    served = {}
+    for route, _ in site.marathon.routes.list_live_routes():
+        ready = (site.marathon.find_instance(one.task) for one in route.upstreams if one.state == "ready")
+        served |= dict.fromkeys(IngressFacts().urls(route), " ".join(sorted(one.app.cmd for one in ready)))
     return served
 
 
@@ -157,7 +156,7 @@ def test_an_election_does_not_cause_the_switch():
     assert (list_served(site), site.diagnosis.has_mixed_routes) == ({"http://a/": "v1"}, True)
 
 
-def test_a_path_that_another_app_claims_moves_at_once():
+def test_a_path_moves_to_a_working_app_although_its_own_release_hangs():
     site = start_site({"v2": REFUSED}, **make_fields(VHOST="a", PATH="/x /y /z"))
     site.release(cmd="v2", **make_fields(VHOST="a", PATH="/x"))
     site.put({"id": "/other", "cmd": "other", **make_fields(VHOST="a", PATH="/y")})
@@ -208,9 +207,10 @@ def test_a_port_must_open_if_it_takes_over_clients(old, new, required):
     assert map_ports(tuple(range(len(old["portDefinitions"]))), make_app(old), make_app(new)) == required
 
 
+@pytest.mark.parametrize("checks", [[], [{"protocol": "TCP", "gracePeriodSeconds": 30, "intervalSeconds": 5}]])
 @pytest.mark.parametrize("has_election", [False, True])
-def test_a_version_that_only_accepts_connections_is_rolled_back(has_election):
-    site = start_site({"v1": OK, "v2": OPEN})
+def test_a_version_that_only_accepts_connections_is_rolled_back(has_election, checks):
+    site = start_site({"v1": OK, "v2": OPEN}, healthChecks=checks)
     site.release(ROLLBACK, cmd="v2")
     site.run(10)
     site = site.fail_over() if has_election else site
@@ -228,7 +228,7 @@ def test_a_version_that_only_accepts_connections_is_rolled_back(has_election):
         (OPEN, OPEN, {}),
         (OK, OPEN, make_fields(VHOST="a", BACKEND_PROTOCOL="grpc")),
         (OK, OPEN, make_fields(MODE="tcp")),
-        (OK, OPEN, {"healthChecks": [{"protocol": "TCP"}]}),
+        (OK, OK, {"healthChecks": [{"protocol": "TCP"}]}),
     ],
 )
 def test_no_other_answer_is_required(old, new, fields):
@@ -236,6 +236,15 @@ def test_no_other_answer_is_required(old, new, fields):
     site.release(ROLLBACK, cmd="v2", **fields)
     site.run(30)
     assert site.diagnosis.release.state == "succeeded"
+
+
+@pytest.mark.parametrize(("status", "codes"), [(301, ["check-redirected"]), (200, [])])
+def test_a_check_that_passes_with_a_redirect_draws_one_warning(status, codes):
+    site = start_site({"v1": OK, "v2": ProbeResult(connected=True, status=status)}, healthChecks=[CHECK], instances=3)
+    site.release(ROLLBACK, cmd="v2")
+    site.run(30)
+    assert site.diagnosis.release.state == "succeeded"
+    assert [warning.code for warning in site.marathon.list_check_warnings(site.marathon.apps["/web"])] == codes
 
 
 @pytest.mark.parametrize(("fields", "seconds"), [({}, 320), ({"gracePeriodSeconds": 30, "intervalSeconds": 2}, 47)])
@@ -272,7 +281,7 @@ def list_notes(old, new):
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
-        ({"PATH": "/x /y"}, {"PATH": "/x"}, "another app claims moves at once"),
+        ({"PATH": "/x /y"}, {"PATH": "/x"}, "another app takes over once that app works"),
         ({}, {"AUTH": AUTH}, "password for a is required at once"),
         ({"AUTH": AUTH}, {"AUTH": AUTH.replace("x", "y")}, "replaces the old one at once"),
         ({"AUTH": AUTH}, {}, "a becomes reachable without a password"),

@@ -64,8 +64,8 @@ class Observer(Protocol):
     def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
         """Handle a result of the health check.
 
-        `healthy` is None for a failure during the grace period. `cause` describes a failure. `must_kill` is true when
-        the check has failed too often in a row.
+        `healthy` is None for a failure during the grace period. `cause` describes a failure, or a redirect that has
+        passed. `must_kill` is true when the check has failed too often in a row.
         """
 
     def check_changed(self, status: CheckStatusInfo) -> None: ...
@@ -166,7 +166,8 @@ class _HealthTracker:
         """
         if is_success(self.target, result):
             if not self._was_healthy or self._failures:
-                self._observer.health_changed(True, None, must_kill=False)
+                is_redirect = self._reports_early and result in range(300, 400)
+                self._observer.health_changed(True, f"HTTP status {result}" if is_redirect else None, must_kill=False)
             self._was_healthy = True
             self._failures = 0
             return

@@ -116,23 +116,15 @@ class IngressRoutes:
         marathon = self._context.marathon
         table = marathon.routes
 
-        routes, revisions, problems = [], {}, {}
+        problems = {}
         for id, spec in sorted(marathon.specs.items()):
-            if only_id not in (None, id):
-                continue
-            if isinstance(spec, Pod):
-                problems[id] = pod_problems(spec)
-                continue
-            app_routes = table.served[id]
-            problems[id] = table.apps[id].problems
-            for requested in app_routes.exposure.routes:
-                route, revision = table.make_live_route(app_routes, requested)
-                revisions[route_key(id, requested.index)] = revision
-                routes.append(route)
+            if only_id in (None, id):
+                problems[id] = pod_problems(spec) if isinstance(spec, Pod) else table.apps[id].problems
 
+        live_routes = list(table.list_live_routes(only_id))
         content = {
-            "routes": routes,
-            "revisions": revisions,
+            "routes": [route for route, _ in live_routes],
+            "revisions": {route_key(route.app, route.index): revision for route, revision in live_routes},
             "problems": {id: notes for id, notes in problems.items() if notes},
             "blank": marathon.root == Group(),
             "notice": marathon.departures.notice,

@@ -240,7 +240,10 @@ class NameRoutes:
                 for claim in collect_name_claims(spec):
                     self._claimants.setdefault(claim.name, set()).add(spec.id)
 
-        specs = (spec for spec in marathon.specs.values() if only_id in (None, spec.id))
+        specs = [spec for spec in marathon.specs.values() if only_id in (None, spec.id)]
+        for spec in () if only_id else marathon.departing.values():
+            if all(self._claimants.get(claim.name, set()) <= {spec.id} for claim in collect_name_claims(spec)):
+                specs.append(spec)
         return {
             spec.id: _build_named_app(marathon, spec, lost_names.get(spec.id, {}), self._claimants) for spec in specs
         }

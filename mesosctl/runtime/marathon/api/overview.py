@@ -68,6 +68,7 @@ class OverviewRoutes:
             *_warn_of_rolled_back_secrets(marathon, spec),
             *list_task_warnings(marathon, spec),
             *marathon.list_port_warnings(spec.id),
+            *marathon.list_check_warnings(spec),
             *list_image_warnings(marathon, spec),
         )
 

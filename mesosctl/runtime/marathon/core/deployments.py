@@ -7,6 +7,8 @@ as the original Marathon does:
 2. Create the new apps, without instances.
 3. Scale and restart apps, dependencies first.
 
+A rollback has the same actions in another order; see `reverse_steps`.
+
 `Deployments` walks through the steps. The actions of a step begin together, and the next step begins when all of them
 are done. It is an app's "turn" while the current step has an action for that app.
 
@@ -33,6 +35,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from itertools import islice
 from typing import NamedTuple
 
@@ -57,6 +60,7 @@ from mesosctl.shared.marathon_model import (
     remove,
     walk,
 )
+from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.group import find_spec, find_touched_specs
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
@@ -122,6 +126,37 @@ def plan(
         steps=tuple(Step(tuple(actions)) for actions in steps if actions),
         kills={app: tuple(ids) for app, ids in (kills or {}).items()},
     )
+
+
+def reverse_steps(deployment: Deployment, urgent: Collection[str]) -> Deployment:
+    """Return a planned deployment as a rollback, in which no app loses what its present version needs.
+
+    Dependents return before their dependencies, and the apps that the undone change has started stop last. The apps in
+    `urgent` do not wait for any other.
+    """
+    before, after = collect_run_specs(deployment.original), collect_run_specs(deployment.target)
+    # The dependencies that matter are those of the versions that are being undone.
+    batches = reversed(dependency_order(deployment.original))
+    ranks = {id: rank for rank, batch in enumerate(batches) for id in batch}
+
+    creations, first, last = list[Action](), list[Action](), list[Action]()
+    by_rank: dict[int, list[Action]] = {}
+    for position, action in ((n, action) for n, step in enumerate(deployment.steps) for action in step.actions):
+        if action.name == "StartApplication":
+            creations.append(action)
+        elif action.app in urgent:
+            first.append(action)
+        elif action.app not in before or not before[action.app].instances:
+            # The undone change has stopped this app. Such apps start before the others, in the usual order.
+            by_rank.setdefault(position - len(deployment.steps), []).append(action)
+        elif action.app not in after or not after[action.app].instances:
+            last.append(action)
+        else:
+            by_rank.setdefault(ranks.get(action.app, 0), []).append(action)
+
+    head, *rest = [by_rank[rank] for rank in sorted(by_rank)] or [[]]
+    steps = (creations, first + head, *rest, last)
+    return replace(deployment, steps=tuple(Step(tuple(actions)) for actions in steps if actions), undoes=True)
 
 
 def _make_action(name: str, spec: RunSpec) -> Action:
@@ -197,13 +232,21 @@ class _Run:
         self.step = 0
         """The number of the current step, counted from 1. It is 0 until the deployment is stored."""
         self.busy: set[str] = set()
-        """The ids of the apps in the current step that are not done yet."""
+        """The ids of the apps whose action has begun, and is not done yet."""
+        self.awaited: set[str] = set()
+        """Those of the busy apps for which the next step waits."""
+        self.is_stored = False
         self.before = _find_specs(deployment.original, self.affected)
         """The definitions of the affected apps before the deployment, by id."""
         self.after = _find_specs(deployment.target, self.affected)
         """The definitions of the affected apps after the deployment, by id."""
         self.begun: dict[str, str] = {}
         """The name of the latest action that has begun for each app, by app id."""
+
+    @property
+    def is_returning(self) -> bool:
+        """Whether this is a rollback in which an app has neither returned nor used up its start-up time."""
+        return self.deployment.undoes and (bool(self.awaited) or self.step < len(self.deployment.steps))
 
 
 def _find_specs(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
@@ -214,11 +257,12 @@ def _find_specs(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
 class Deployments:
     """The deployments in progress: which apps they lock, and the desired state of each locked app.
 
-    The constructor takes three callbacks:
+    The constructor takes four callbacks:
 
     - `changed(app_id)` is called when an app's desired state has changed.
     - `stopped(app_id)` is called when an app has been removed.
     - `finished(deployment)` is called when a deployment has succeeded.
+    - `reconcile_soon()` is called when a timer has changed desired states.
     """
 
     def __init__(
@@ -228,7 +272,9 @@ class Deployments:
         changed: Callable[[str], None],
         stopped: Callable[[str], None],
         finished: Callable[[Deployment], None],
+        reconcile_soon: Callable[[], None],
     ) -> None:
+        self._reconcile_soon = reconcile_soon
         self._clock = clock
         self._effects = effects
         self._on_desired_state_changed = changed
@@ -281,7 +327,29 @@ class Deployments:
         """Start the first step of a deployment that has been stored, unless it was cancelled meanwhile."""
         run = self._runs.get(deployment_id)
         if run and not run.step:
-            self._begin_next_step(run)
+            run.is_stored = True
+            self._advance(run)
+
+    def list_departing(self) -> dict[str, RunSpec]:
+        """Return the apps that are no longer in the tree, but keep running until other apps have been rolled back."""
+        runs = (run for run in self._runs.values() if run.deployment.undoes or run.deployment.follows)
+        return {
+            id: run.before[id] for run in runs for id in run.affected if id not in run.after and id not in run.begun
+        }
+
+    def make_room(self, app_id: str) -> None:
+        """Stop at once the apps that were to outlast this app's rollback, because it finds no room beside them."""
+        holder = self._lock_holders.get(app_id)
+        if not (holder and holder.deployment.undoes and app_id in holder.busy):
+            return
+        for run in self._runs.values():
+            if run is holder or (run.is_stored and run.deployment.follows == holder.deployment.id):
+                for action in run.deployment.steps[-1].actions:
+                    if action.app not in run.begun and not (
+                        action.app in run.after and run.after[action.app].instances
+                    ):
+                        run.begun[action.app] = action.name
+                        self._on_desired_state_changed(action.app)
 
     def cancel(self, deployment_id: str, reason: str) -> None:
         """End a deployment and leave its apps as they are."""
@@ -304,14 +372,16 @@ class Deployments:
             if app_id in app_ids:
                 del self._lock_holders[app_id]
                 run.busy.discard(app_id)
+                run.awaited.discard(app_id)
                 run.after.pop(app_id, None)
                 self._on_desired_state_changed(app_id)
         run.affected = run.deployment.affected
 
         if run.step:
             run.step = sum(bool(step.actions) for step in steps[: run.step])
-            if not run.busy:
+            if not (run.busy if run.step == len(run.deployment.steps) else run.awaited):
                 self._begin_next_step(run)
+            self._advance_followers(run)
 
     def desired_state(self, app_id: str) -> DesiredState | None:
         """Return the app's desired state in the current step of its deployment, or None if the app is not locked."""
@@ -353,9 +423,34 @@ class Deployments:
         run.busy.discard(app_id)
         if run.begun[app_id] == "StopApplication":
             self._on_app_removed(app_id)
-        if not run.busy:
-            self._publish(events.deployment_step_success(run.deployment, run.deployment.steps[run.step - 1]))
-            self._begin_next_step(run)
+        self._stop_awaiting(run, app_id)
+
+    def _stop_awaiting(self, run: _Run, app_id: str) -> None:
+        run.awaited.discard(app_id)
+        self._advance(run)
+
+    def _on_overdue(self, run: _Run, app_id: str) -> None:
+        """Go on without an app that has not returned within its start-up time."""
+        if self._runs.get(run.deployment.id) is run and app_id in run.awaited:
+            self._stop_awaiting(run, app_id)
+            self._reconcile_soon()
+
+    def _advance(self, run: _Run) -> None:
+        """Begin what no longer has to wait: the next step, the deployment's end, or a deployment that follows it."""
+        steps, followed = run.deployment.steps, self._runs.get(run.deployment.follows)
+        if run.awaited or (followed and followed.is_returning):
+            return
+        if run.busy and run.step == len(steps):
+            self._advance_followers(run)
+            return
+        if run.step:
+            self._publish(events.deployment_step_success(run.deployment, steps[run.step - 1]))
+        self._begin_next_step(run)
+
+    def _advance_followers(self, run: _Run) -> None:
+        for other in list(self._runs.values()) if run.deployment.undoes else ():
+            if other.deployment.follows == run.deployment.id and other.is_stored and not other.step:
+                self._advance(other)
 
     def _begin_next_step(self, run: _Run) -> None:
         """Begin the next step, or finish the deployment after its last one."""
@@ -371,8 +466,12 @@ class Deployments:
         self._publish(events.deployment_info(deployment, step))
         for action in step.actions:
             run.busy.add(action.app)
+            run.awaited.add(action.app)
             run.begun[action.app] = action.name
             self._on_desired_state_changed(action.app)
+            if deployment.undoes and action.name != "StartApplication":
+                spec = _pick_existing_spec(run.before.get(action.app), run.after.get(action.app))
+                self._clock.after(compute_start_seconds(spec), partial(self._on_overdue, run, action.app))
 
     def _end_run(self, run: _Run) -> None:
         """Forget a finished or cancelled deployment, unlock its apps, and remove it from the store."""
@@ -384,6 +483,7 @@ class Deployments:
                 # only at the next periodic check.
                 self._on_desired_state_changed(app_id)
         self._effects.persist((DeploymentRemoved(run.deployment.id),), lambda: None)
+        self._advance_followers(run)
 
     def _publish(self, event: events.Event) -> None:
         self._effects.publish(events.add_timestamp(event, self._clock.now()))

@@ -84,9 +84,7 @@ class GivingWay:
         )
 
         offers = [declined.offer for declined in self._launcher.list_declined_offers(app.id)]
-        seconds_waiting_for_offer = self._launcher.seconds_waiting_for_offer(app.id) or 0.0
-        waited = min(seconds_connected, seconds_waiting_for_offer, self._instances.seconds_unchanged(app.id))
-        if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAIT_FACTOR_WITHOUT_OFFERS):
+        if not self.lacks_room(app.id, seconds_connected):
             return None
 
         # Stopping an old instance would not help if the new instances cannot run for another reason. They may crash,
@@ -120,6 +118,15 @@ class GivingWay:
         if not candidates or not room.suffices(count=missing_count, without=old):
             return None
         return next((instance for instance in candidates if room.suffices(count=1, without=[instance])), None)
+
+    def lacks_room(self, app_id: str, seconds_connected: float) -> bool:
+        """Return whether an instance of the app is still waiting, although offers have had the time to arrive."""
+        seconds_waiting_for_offer = self._launcher.seconds_waiting_for_offer(app_id)
+        if seconds_waiting_for_offer is None:
+            return False
+        waited = min(seconds_connected, seconds_waiting_for_offer, self._instances.seconds_unchanged(app_id))
+        has_offers = bool(self._launcher.list_declined_offers(app_id))
+        return waited >= _OFFER_WAIT_SECONDS * (1 if has_offers else _WAIT_FACTOR_WITHOUT_OFFERS)
 
     def _select_dispensable(
         self, desired: DesiredState, old: Sequence[Instance], ready_new_count: int

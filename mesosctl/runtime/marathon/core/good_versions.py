@@ -2,7 +2,7 @@
 
 - A version is good once it works and has replaced the previous good one.
 - To work, a new version must open the ports that the last good one used, unless its definition has dropped them.
-- Without checks, it must also answer HTTP wherever the last good one answered the ingress.
+- Without an HTTP check, it must also answer HTTP wherever the last good one answered the ingress.
 - A version that has been good needs only the ports that it used itself.
 - So does a version without an open release, once it has passed its checks, or has run alone for its start-up time.
 
@@ -31,7 +31,7 @@ from mesosctl.runtime.marathon.core.port_checks import (
     list_probed_ports,
 )
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
-from mesosctl.runtime.marathon.core.structs import Instance, Release, has_checks
+from mesosctl.runtime.marathon.core.structs import Instance, Release, has_checks, has_http_check
 from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.ports import Availability, PortState
@@ -134,7 +134,7 @@ class GoodVersions:
         )
         used, shared = {*known.ports, *known.shared_ports}, set(known.shared_ports)
         definition, answering = self.records.get_definition(app.id, known), set(known.http_ports)
-        routes = {} if has_checks(app) else list_http_routes(definition)
+        routes = {} if has_http_check(app) else list_http_routes(definition)
 
         for port in list_probed_ports(definition):
             by_state = defaultdict(list)

@@ -28,7 +28,7 @@ passed once. A readiness check never kills a task.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 
 import msgspec
@@ -42,6 +42,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Inst
 from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.declared_times import compute_recovery_seconds
 
 _FIRST_PROBE_DELAY_SECONDS = 5.0
@@ -72,6 +73,8 @@ class _Watch:
         """The checks that Marathon runs itself, and whose first probe has not finished yet."""
         self.unconnected: set[int] = set()
         """Checks whose last probe got no connection."""
+        self.statuses: dict[int, int | None] = {}
+        """The HTTP status of each check's last probe."""
         self.strikes: dict[int, int] = {}
         """For each failing check, its number of strikes in a row.
 
@@ -198,6 +201,17 @@ class HealthChecks:
         first_cause = next(filter(None, causes), "")
         return " ".join(first_cause[:_MAX_ERROR_CHARACTERS].split())
 
+    def warn_of_redirect(self, instances: Sequence[Instance]) -> list[AppWarning]:
+        """Return one warning if a health check of these instances passes with a redirect."""
+        for instance in instances:
+            watch = self._watched.get(instance.task_id)
+            is_redirected = watch and any(status in range(300, 400) for status in watch.statuses.values())
+            if is_redirected or any(task.status and _is_redirected_check(task.status) for task in instance.tasks):
+                message = "its health check gets only a redirect, and so would also pass for a broken version"
+                fix = "check a path that answers with 200, for example one that is exempt from the redirect to HTTPS"
+                return [AppWarning(code=WarningCode.CHECK_REDIRECTED, message=message, fix=fix)]
+        return []
+
     def has_probed_all_checks(self, instance: Instance) -> bool:
         """Return whether each check that Marathon runs on the instance has finished a probe, with any outcome."""
         if not instance.app.healthChecks:
@@ -270,7 +284,7 @@ class HealthChecks:
         else:
             watch.unconnected.add(probe.number)
 
-        cause = _describe_failure(result)
+        cause, watch.statuses[probe.number] = _describe_failure(result), result.status
         # Failures in the grace period do not count. Otherwise a task that starts slowly would always be killed before
         # it could become healthy.
         if not alive and self._is_in_grace_period(watch, check, watch.results[probe.number]):
@@ -425,6 +439,12 @@ def _is_failed_check(status: TaskStatus) -> bool:
     """
     is_about_health = status.reason is TaskStatus.Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
     return status.healthy is False or (status.healthy is None and is_about_health)
+
+
+def _is_redirected_check(status: TaskStatus) -> bool:
+    """Return whether a status reports that the agent's health check has passed with a redirect."""
+    is_about_health = status.reason is TaskStatus.Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
+    return bool(is_about_health and status.healthy and status.message)
 
 
 def _describe_failure(result: ProbeResult) -> str:

@@ -55,7 +55,7 @@ def select(
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
     group_sizes = {field: Counter(get_field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
 
-    def rank(instance: Instance) -> tuple[bool, int, float, bool, bool, bool, list[int]]:
+    def rank(instance: Instance) -> tuple[bool, int, float, bool, bool, bool, float, list[int]]:
         # The lowest rank is killed first, so the sizes of the instance's groups are negated.
         negated_group_sizes = [
             -group_sizes[field][get_field_value(instance.agent, field)] if instance.agent else 0 for field in fields
@@ -69,6 +69,8 @@ def select(
             assessment.waits_for is not WaitsFor.STABLE,
             assessment.is_protected,
             is_current_configuration,
+            # Of the instances that a new leader finds in their grace period, the oldest has most likely worked.
+            -instance.since if assessment.may_recover and assessment.state is Availability.STARTING else 0.0,
             negated_group_sizes,
         )
 

@@ -32,10 +32,12 @@ from mesosctl.runtime.marathon.core.deployments import (
     LockedError,
     TooManyDeploymentsError,
     plan,
+    reverse_steps,
 )
 from mesosctl.runtime.marathon.core.diagnosis import Diagnoser
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
+    HistoryChanged,
     LastFailureChanged,
     MarathonEffects,
     Probe,
@@ -46,6 +48,7 @@ from mesosctl.runtime.marathon.core.effects import (
 )
 from mesosctl.runtime.marathon.core.giving_way import GivingWay
 from mesosctl.runtime.marathon.core.good_versions import GoodVersions
+from mesosctl.runtime.marathon.core.handovers import Handovers
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
@@ -102,9 +105,10 @@ from mesosctl.shared.marathon_model import (
     with_instances,
 )
 from mesosctl.shared.marathon_model.answers.balancers import BalancerKind
-from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState
 from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.answers.serving import UrlReason
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.shared.marathon_model.answers.status import AppWarning
 from mesosctl.shared.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
@@ -203,8 +207,11 @@ class Marathon:
             get_seconds_connected=lambda: self._seconds_connected,
         )
 
-        self._switch = RouteSwitch(clock, self.release_records, self._assessor, self._reconcile_now)
-        self.routes = RouteTable(self, self._switch)
+        self._switch = RouteSwitch(
+            clock, self.release_records, self._assessor, self._reconcile_now, self._is_failing_at_ingress
+        )
+        self._handovers: Handovers = Handovers(self, self.release_records, self._assessor, self._switch)
+        self.routes: RouteTable = RouteTable(self, self._switch, self._handovers.list_routes)
         self.departures = Departures(clock, effects, lambda: self.serving.get_ingress_settings())
         self.serving: Serving = Serving(
             clock, self, self.routes, self.departures.balancers[BalancerKind.INGRESS].is_late
@@ -266,7 +273,7 @@ class Marathon:
         self._giving_way = GivingWay(clock, self._instances, self._launcher, self._health_view, self._reconcile_now)
         """Chooses an old instance to stop when a new instance has no room otherwise."""
         self._deployments = Deployments(
-            clock, effects, self._queue.add, self._on_app_removed, self._on_deployment_finished
+            clock, effects, self._queue.add, self._on_app_removed, self._on_deployment_finished, self._queue.run_soon
         )
         self.rollbacks = Rollbacks(self, self.release_records, self._deployments, self._deploy_rollback)
         self._releases = Releases(
@@ -308,6 +315,7 @@ class Marathon:
             with self._launcher.faults.contain_errors(app.id, "take over its routes"):
                 self._switch.take_over(app, self.instances(app.id))
         self._review_routes(self._apps)
+        self._handovers.take_over()
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
 
@@ -340,6 +348,11 @@ class Marathon:
     def specs(self) -> Mapping[str, RunSpec]:
         """All apps and pods, by id."""
         return self._specs
+
+    @property
+    def departing(self) -> Mapping[str, RunSpec]:
+        """The apps and pods that a rollback has taken out of the tree, but is not stopping yet, by id."""
+        return self._deployments.list_departing()
 
     @property
     def has_master(self) -> bool:
@@ -478,6 +491,10 @@ class Marathon:
         unopened = [] if is_moving else self._assessor.warn_of_unopened_port(self.instances(app_id))
         return [*self.ports.list_warnings(app_id), *unopened]
 
+    def list_check_warnings(self, app: RunSpec) -> list[AppWarning]:
+        current = [one for one in self.instances(app.id) if config_version(one.app) == config_version(app)]
+        return self._health.warn_of_redirect(current)
+
     def is_move(self, deployment_id: str) -> bool:
         """Return whether a running deployment belongs to a drain."""
         deployment = self._deployments.get(deployment_id)
@@ -563,7 +580,8 @@ class Marathon:
         self, root: Group, app_ids: Collection[str], check: StartupCheck | None = None, by: str | None = None
     ) -> Deployment:
         planned = self.plan_update(self._root, root, rolled_back=app_ids, startup_check=check)
-        return self.commit_update(planned, force=True, by=by)
+        deployment = reverse_steps(planned.deployment, self.rollbacks.list_urgent(app_ids, root))
+        return self.commit_update(planned._replace(deployment=deployment), force=True, by=by)
 
     def kill(
         self, ids: Iterable[str], *, scale: bool = False, wipe: bool = False, force: bool = False, by: str | None = None
@@ -728,6 +746,8 @@ class Marathon:
         # A rollback can concern an app for which it has no step.
         app_ids = dict.fromkeys((*deployment.affected, *sorted(planned.rolled_back)))
         overridden = self._deployments.find_locking_ids(app_ids)
+        urls_before = self._handovers.prepare(app_ids, planned.specs)
+        deployment = _replace(deployment, follows=self.rollbacks.find_rollback_to_follow(deployment))
         history = self._override_deployments(planned, app_ids, now, by)
         self.release_records.on_update(
             deployment, app_ids, rolled_back=planned.rolled_back, overridden=overridden, sources=planned.image_sources
@@ -743,8 +763,12 @@ class Marathon:
             self._deployments.add(deployment)
         self.images.on_update(deployment.affected, old_specs, self._specs, planned.image_sources)
         history += history_changes.make_start_events(deployment, old_specs, self._specs, planned.rolled_back, now, by)
+        successors = self._handovers.begin(*urls_before) if urls_before else []
+        changes += (HistoryChanged(app_id, self.history.get_history(app_id)) for app_id in successors)
         self._effects.persist([*changes, *self.history.add(history)], lambda: self._begin_deployment(deployment))
         self._review_routes(app_ids)
+        for app_id in successors:
+            self._queue.add(app_id)
         return deployment
 
     def _review_routes(self, app_ids: Iterable[str]) -> None:
@@ -752,6 +776,15 @@ class Marathon:
         for app_id in app_ids:
             with self._launcher.faults.contain_errors(app_id, "choose its routes"):
                 self._switch.review(app_id, self._specs.get(app_id), self.instances(app_id))
+                self._handovers.review(app_id)
+
+    def _is_failing_at_ingress(self, app_id: str) -> bool:
+        """Return whether the app's release has no outcome yet, and the ingress cannot use its new instances."""
+        release = self.release_records.get(app_id).release
+        urls = (
+            self.serving.list_urls(self._specs[app_id]) if release and release.state == ReleaseState.DEPLOYING else ()
+        )
+        return any(url.required and url.reason == UrlReason.TASKS_UNREACHABLE for url in urls)
 
     def _override_deployments(
         self, planned: PlannedUpdate, app_ids: Collection[str], now: float, by: str | None
@@ -845,6 +878,7 @@ class Marathon:
         with self._launcher.faults.contain_errors(app_id, "start and stop its instances"):
             self._launch_and_kill(app_id)
             self.ports.update_app(app_id, self._specs.get(app_id))
+            self._handovers.review(app_id)
             self._releases.judge(app_id)
 
     def _launch_and_kill(self, app_id: str) -> None:
@@ -880,6 +914,8 @@ class Marathon:
         result = reconcile(desired, instances, self._health_view)
         if not (result.kill or result.launch):
             self._stop_instance_to_make_room(desired)
+            if self._giving_way.lacks_room(app_id, self._seconds_connected):
+                self._deployments.make_room(app_id)
 
         batch_size = max(_MIN_BATCH_SIZE, len(instances) // _BATCHES_PER_APP)
         launch_count = min(result.launch, self._count_room_in_queue(app_id))

@@ -24,7 +24,7 @@ from mesosctl.runtime.marathon.core.structs import (
     Release,
     ReleaseRecord,
     Snapshot,
-    has_checks,
+    has_http_check,
 )
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config
@@ -62,7 +62,7 @@ class ReleaseRecords:
     def store(self, app_id: str, record: ReleaseRecord) -> None:
         """Replace an app's record, and write it if it has changed."""
         if record != self.get(app_id):
-            self._set(app_id, record)
+            self.set_unsaved(app_id, record)
             self._history.store([app_id])
 
     def change_release(self, app_id: str, **changes: object) -> None:
@@ -97,9 +97,9 @@ class ReleaseRecords:
         return ()
 
     def list_answering_ports(self, spec: RunSpec) -> tuple[int, ...]:
-        """Return the indexes of the ports at which a version must answer HTTP, because no check shows that it works."""
+        """Return the indexes of the ports at which a version must answer HTTP, because no check asks it to."""
         known = self.get(spec.id).baseline
-        if not (known and known.http_ports) or has_checks(spec):
+        if not (known and known.http_ports) or has_http_check(spec):
             return ()
         heirs = map_ports(known.http_ports, self.get_definition(spec.id, known), spec)
         return tuple(index for index in list_http_routes(spec) if index in heirs)
@@ -114,7 +114,7 @@ class ReleaseRecords:
             release, kept = record.release, self._definitions.get(app_id, {})
             is_complete = all(known.version in kept for known in record.known_versions)
             if spec is None or not is_complete or (release and release.configuration != config_version(spec)):
-                self._set(app_id, ReleaseRecord())
+                self.set_unsaved(app_id, ReleaseRecord())
             elif release and release.may_roll_back:
                 expected_seconds = release.policy.timeout_seconds + 2 * release.policy.stable_seconds
                 if release.policy.extends_timeout:
@@ -131,7 +131,7 @@ class ReleaseRecords:
 
         deploying = {app_id for deployment in snapshot.deployments for app_id in deployment.affected}
         for app_id, spec in specs.items():
-            if app_id not in deploying and replace(self.get(app_id), routed="") == ReleaseRecord():
+            if app_id not in deploying and replace(self.get(app_id), routed="", handovers=()) == ReleaseRecord():
                 self._rebuild_stopped_release(spec)
 
     def _rebuild_stopped_release(self, spec: RunSpec) -> None:
@@ -148,7 +148,7 @@ class ReleaseRecords:
                 target=self.keep_version(oldest, inherits_ports=False),
                 target_instances=spec.instances,
             )
-            self._set(spec.id, ReleaseRecord(release=release))
+            self.set_unsaved(spec.id, ReleaseRecord(release=release))
 
     def _list_running_definitions(self, app_id: str) -> list[RunSpec]:
         return [instance.app for instance in self._instances.list_by_app(app_id) if instance.is_running]
@@ -171,12 +171,12 @@ class ReleaseRecords:
             old, new = find_spec(deployment.original, app_id), find_spec(deployment.target, app_id)
             if type(old) is not type(new):
                 old = None
-                self._set(app_id, ReleaseRecord())
+                self.set_unsaved(app_id, ReleaseRecord())
             if new is None:
                 continue
 
             if old and app_id not in rolled_back and is_same_definition(old, new):
-                self._set(app_id, self.close_kept_release(old))
+                self.set_unsaved(app_id, self.close_kept_release(old))
 
             record, policy = self.get(app_id), deployment.startup_check
             if old and app_id in rolled_back:
@@ -189,7 +189,7 @@ class ReleaseRecords:
                 if policy and policy.is_move:
                     since = record.move.since if record.move else parse_version(deployment.version)
                     record = replace(record, move=Move(since, config_version(new), new.instances))
-            self._set(app_id, self.aim_at_last_good(record, new))
+            self.set_unsaved(app_id, self.aim_at_last_good(record, new))
 
     def aim_at_last_good(self, record: ReleaseRecord, spec: RunSpec) -> ReleaseRecord:
         """Return the record, in which a release of another definition would return to the last good version.
@@ -336,7 +336,8 @@ class ReleaseRecords:
         is_undone = record.last_good is not None and record.last_good.configuration > target.configuration
         return replace(record, release=release, last_good=target if is_undone else record.last_good)
 
-    def _set(self, app_id: str, record: ReleaseRecord) -> None:
+    def set_unsaved(self, app_id: str, record: ReleaseRecord) -> None:
+        """Replace an app's record. The caller must store the app's history."""
         definitions = self._definitions.pop(app_id, {})
         if needed := {known.version: definitions[known.version] for known in record.known_versions}:
             self._definitions[app_id] = needed

@@ -17,9 +17,11 @@ from mesosctl.runtime.marathon.core.release_records import ReleaseRecords, is_sa
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
 from mesosctl.shared.marathon_model import Group, RunSpec, ValidationError, config_version, put, with_instances
-from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState
+from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.group import find_spec
 from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
+from mesosctl.shared.marathon_model.names import collect_name_claims
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
 
@@ -150,6 +152,37 @@ class Rollbacks:
         except TooManyDeploymentsError:
             notes |= dict.fromkeys(restored, "too many deployments are running")
         return notes
+
+    def list_urgent(self, app_ids: Collection[str], root: Group) -> set[str]:
+        """Return those of these apps that a rollback to the tree `root` undoes at once.
+
+        They have failed, or are new and have a DNS name or a VIP that a returning version needs.
+        """
+        restored = filter(None, (find_spec(root, app_id) for app_id in app_ids))
+        needed = {claim.name for spec in restored for claim in collect_name_claims(spec)}
+        urgent = set()
+        for app in filter(None, map(self.core.specs.get, app_ids)):
+            is_in_the_way = not find_spec(root, app.id) and any(one.name in needed for one in collect_name_claims(app))
+            if is_in_the_way or self._has_failed(app):
+                urgent.add(app.id)
+        return urgent
+
+    def find_rollback_to_follow(self, deployment: Deployment) -> str:
+        """If a deployment destroys a new app of a release that is being rolled back, return the rollback's id."""
+        app_id, *others = deployment.affected or ("",)
+        release = self.records.get(app_id).release
+        if others or find_spec(deployment.target, app_id) or release is None or release.target:
+            return ""
+        for other in filter(None, (self.records.get(id).release for id in self.core.specs)):
+            if other.id == release.id and other.state == ReleaseState.ROLLING_BACK and other.failed_app != app_id:
+                return other.deployment
+        return ""
+
+    def _has_failed(self, app: RunSpec) -> bool:
+        release = self.records.get(app.id).open_release
+        if release and release.failed_app:
+            return release.failed_app == app.id
+        return find_release_failure(self.core.diagnose(app).symptoms or ()) is not None
 
     def _find_target(self, app_id: str) -> RunSpec | None:
         """Return the definition that undoes the app's release, or None if there is none."""

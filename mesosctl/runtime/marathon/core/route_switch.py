@@ -41,6 +41,7 @@ class RouteSwitch:
     records: ReleaseRecords
     assessor: Assessor
     reconcile: Callable[[str], None]
+    is_failing_at_ingress: Callable[[str], bool]
     held: dict[str, App] = field(default_factory=dict)
     """The routed version of each app that does not have the routes of its newest definition yet."""
     _routings: dict[str, dict[tuple[str, str], Routing | None]] = field(default_factory=dict)
@@ -157,6 +158,9 @@ class RouteSwitch:
 
     def _end_lingering(self, app_id: str) -> None:
         del self.lingering[app_id]
+        # The release is about to fail, and its rollback is immediate only if the old instances still run.
+        if self.is_failing_at_ingress(app_id):
+            self._begin_lingering(app_id)
         self.reconcile(app_id)
 
 

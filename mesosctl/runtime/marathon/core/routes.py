@@ -5,18 +5,20 @@ port on which the ingress listens). If several apps make the same claim, only on
 see `_rank_by_seniority`. `RouteTable` decides these conflicts, and adds to each route its *upstreams*, the tasks that
 can take requests. The ingress fetches the routes from Marathon, and reports back what it serves. `serving.py` compares
 that report with the routes. During a release, an app may still have the routes of its old version (`route_switch.py`).
+A URL that is moving to another app has a route of its own (`handovers.py`).
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Literal, NamedTuple, Protocol
 
 import msgspec
 
 from mesosctl.runtime.marathon.core.route_switch import RouteSwitch
 from mesosctl.runtime.marathon.core.structs import Instance
+from mesosctl.runtime.marathon.core.url_index import UrlIndex, split_route
 from mesosctl.shared.marathon_model import App, Group, PortMapping, RunSpec
 from mesosctl.shared.marathon_model.answers.serving import RouteRevision
 from mesosctl.shared.marathon_model.deployment_groups import resolve_members
@@ -28,22 +30,27 @@ from mesosctl.shared.marathon_model.ingress import (
     compute_exposure,
     has_labels,
 )
-from mesosctl.shared.marathon_model.succession import compute_interim_routes
+from mesosctl.shared.marathon_model.succession import compute_interim_routes, list_routes
 
 UpstreamState = Literal["ready", "unknown", "unreachable"]
+_FIRST_EXTRA_INDEX = 10_000
+"""The ingress tells an app's routes apart by the port's index. Further routes to a port get indexes from here on."""
 _replace = msgspec.structs.replace
 
 
 class RouteSource(Protocol):
     """The state from which routes are derived. The class `Marathon` implements this.
 
-    `root` is the tree of all definitions. `specs` has the definitions of all apps and pods, by id.
+    `root` is the tree of all definitions. `specs` has the definitions of all apps and pods, by id. `departing`
+    has those that a rollback has taken out of the tree, but is not stopping yet.
     """
 
     @property
     def root(self) -> Group: ...
     @property
     def specs(self) -> Mapping[str, RunSpec]: ...
+    @property
+    def departing(self) -> Mapping[str, RunSpec]: ...
     @property
     def has_ingress(self) -> bool: ...
     def instances(self, app_id: str | None = None) -> list[Instance]: ...
@@ -99,7 +106,12 @@ class LiveRoute(NamedTuple):
 class RouteTable:
     """The routes of all apps. Conflicting claims are decided again whenever any app's definition changes."""
 
-    def __init__(self, workloads: RouteSource, switch: RouteSwitch) -> None:
+    def __init__(
+        self, workloads: RouteSource, switch: RouteSwitch, list_moving: Callable[[], Iterable[IngressRoute]]
+    ) -> None:
+        """`list_moving` returns the routes of the URLs that are moving to another app."""
+        self._list_moving = list_moving
+        self._requested_urls: tuple[Group, UrlIndex] | None = None
         self._workloads = workloads
         self._switch = switch
         self._root: Group | None = None
@@ -124,24 +136,63 @@ class RouteTable:
             self._served = _settle_claims(_list_served(requested, self._held))
         return self._served
 
-    def make_live_route(self, app_routes: AppRoutes, requested: IngressRoute) -> LiveRoute:
-        """Return a requested route as the ingress gets it: with its upstreams, and without the claims that it has
-        lost.
-        """
-        hosts = tuple(host for host in requested.hosts if not app_routes.find_holder(requested, f"host name {host}"))
-        port = None if app_routes.find_holder(requested, f"port {requested.port}") else requested.port
-        publishes_port = requested.publishes_port and requested.index not in app_routes.private_ports
+    @property
+    def requested_urls(self) -> UrlIndex:
+        """Who is to serve each URL according to the newest definitions."""
+        if self._requested_urls is None or self._requested_urls[0] is not self._workloads.root:
+            self._requested_urls = self._workloads.root, UrlIndex(_list_won_routes(self.apps))
+        return self._requested_urls[1]
+
+    def index_served_urls(self) -> UrlIndex:
+        """Return who serves each URL now."""
+        extra = self._list_extra_routes(moving := self.list_moving_claims())
+        return UrlIndex([*(_remove_claims(route, moving) for route in _list_won_routes(self.served)), *extra])
+
+    def list_moving_claims(self) -> set[IngressClaim]:
+        return {claim for route in self._list_moving() for claim in route.claims}
+
+    def list_live_routes(self, only_id: str | None = None) -> Iterator[LiveRoute]:
+        """Yield the routes that the ingress gets, for all apps or only for one."""
+        moving, served = self.list_moving_claims(), self.served
+        for app_id in sorted(served if only_id is None else served.keys() & {only_id}):
+            yield from (self.make_live_route(served[app_id], route, moving) for route in served[app_id].exposure.routes)
+
+        for index, route in enumerate(self._list_extra_routes(moving), _FIRST_EXTRA_INDEX):
+            if only_id in (None, route.app):
+                yield self._add_upstreams(route, index, is_probed=False)
+
+    def make_live_route(
+        self, app_routes: AppRoutes, requested: IngressRoute, moving: set[IngressClaim] | None = None
+    ) -> LiveRoute:
+        """Return a requested route as the ingress gets it: with its upstreams, and without lost or moving claims."""
+        route = _remove_lost_claims(app_routes, requested)
+        if moving := self.list_moving_claims() if moving is None else moving:
+            route = _remove_claims(route, moving)
+        return self._add_upstreams(route, route.index, is_probed=is_known_to_listen(app_routes.app, route))
+
+    def _add_upstreams(self, route: IngressRoute, index: int, *, is_probed: bool) -> LiveRoute:
+        """Return the route with its tasks, under the index by which the ingress is to know it."""
+        app = self._workloads.specs.get(route.app) or self._workloads.departing.get(route.app)
+        upstreams = self._list_upstreams(app, route) if isinstance(app, App) else ()
         # The layout is the route without its upstreams and the number of instances. So scaling the app does not change
         # the layout's hash.
-        layout = _replace(requested, hosts=hosts, port=port, publishes_port=publishes_port, instances=0)
+        layout = _replace(route, index=index, instances=0)
+        revision = RouteRevision(layout=_compute_digest(layout), tasks=_compute_digest(upstreams), probed=is_probed)
+        return LiveRoute(_replace(route, index=index, upstreams=upstreams), revision)
 
-        upstreams = tuple(sorted(self._list_upstreams(layout), key=lambda upstream: upstream.task))
-        revision = RouteRevision(
-            layout=_compute_digest(layout),
-            tasks=_compute_digest(upstreams),
-            probed=is_known_to_listen(app_routes.app, layout),
-        )
-        return LiveRoute(_replace(layout, instances=app_routes.app.instances, upstreams=upstreams), revision)
+    def _list_extra_routes(self, moving: set[IngressClaim]) -> Iterator[IngressRoute]:
+        """Yield the routes that no app of the tree has as its own. Each has a single claim."""
+        yield from self._list_moving()
+
+        # A route has each of its paths under each of its host names, so it may lose more than the claims that move.
+        for route in _list_won_routes(self.served) if moving else ():
+            if not moving.isdisjoint(route.claims):
+                covered = moving | _remove_claims(route, moving).claims
+                yield from (part for claim, part in split_route(route) if claim not in covered)
+
+        for spec in self._workloads.departing.values():
+            for route in list_routes(spec):
+                yield from (part for claim, part in split_route(route) if not self.requested_urls.find(claim))
 
     def _list_requested(self) -> Iterator[tuple[App, Exposure]]:
         """Yield each app with the routes that it asks for, the highest-ranking app first."""
@@ -150,13 +201,25 @@ class RouteTable:
             cached = self._apps.get(app.id)
             yield app, cached.exposure if cached and cached.app is app else compute_exposure(app)
 
-    def _list_upstreams(self, route: IngressRoute) -> Iterator[Upstream]:
-        """Yield the route's tasks that may get requests, each with its address and state."""
-        workloads, app = self._workloads, self.apps[route.app].app
+    def _list_upstreams(self, app: App, route: IngressRoute) -> tuple[Upstream, ...]:
+        """Return the route's tasks that may get requests, each with its address and state."""
+        workloads, upstreams = self._workloads, []
         for instance in workloads.instances(route.app):
             address = _find_task_address(instance, route.index)
             if address and self._switch.is_routed(instance, app) and (state := workloads.upstream_state(instance)):
-                yield Upstream(instance.task_id, *address, state)
+                upstreams.append(Upstream(instance.task_id, *address, state))
+        return tuple(sorted(upstreams, key=lambda upstream: upstream.task))
+
+
+def _list_won_routes(apps: Mapping[str, AppRoutes]) -> Iterator[IngressRoute]:
+    return (_remove_lost_claims(one, route) for one in apps.values() for route in one.exposure.routes)
+
+
+def _remove_lost_claims(app_routes: AppRoutes, route: IngressRoute) -> IngressRoute:
+    hosts = tuple(host for host in route.hosts if not app_routes.find_holder(route, f"host name {host}"))
+    port = None if app_routes.find_holder(route, f"port {route.port}") else route.port
+    publishes_port = route.publishes_port and route.index not in app_routes.private_ports
+    return _replace(route, hosts=hosts, port=port, publishes_port=publishes_port, instances=app_routes.app.instances)
 
 
 def _list_served(requested: Mapping[str, AppRoutes], held: Mapping[str, App]) -> Iterator[tuple[App, Exposure]]:
@@ -171,7 +234,7 @@ def _list_served(requested: Mapping[str, AppRoutes], held: Mapping[str, App]) ->
 
 
 def _remove_claims(route: IngressRoute, taken: set[IngressClaim]) -> IngressRoute:
-    """Return an old version's route without the paths, host names and service port that other apps have taken over."""
+    """Return a route without the paths, host names and service port that have one of these claims."""
     named = _replace(route, port=None)
     paths = tuple(path for path in route.paths if _replace(named, paths=(path,)).claims - taken) or route.paths
     hosts = tuple(host for host in route.hosts if taken.isdisjoint(_replace(named, hosts=(host,), paths=paths).claims))

@@ -81,6 +81,8 @@ class _Port(NamedTuple):
     """The seconds since the app's configuration was last changed."""
     interim: Sequence[IngressRoute] | None
     """The old version's routes with their tasks, if the ingress still gets those instead."""
+    moving: set[str]
+    """The names of the route's claims that another app still serves, such as `host name a.example`."""
 
     @property
     def key(self) -> str:
@@ -233,15 +235,17 @@ class Serving:
         age = max(0.0, self._clock.now() - parse_version(version))
 
         served, interim = self._routes.served[app_routes.app.id], None
+        moving = self._routes.list_moving_claims()
         if served.app is app_routes.app:
             app_routes = served
         else:
-            interim = [self._routes.make_live_route(served, route).route for route in served.exposure.routes]
+            interim = [self._routes.make_live_route(served, route, moving).route for route in served.exposure.routes]
 
         for route in sorted((*app_routes.exposure.routes, *app_routes.exposure.refused), key=lambda route: route.index):
-            live = self._routes.make_live_route(app_routes, route)
+            live = self._routes.make_live_route(app_routes, route, moving)
             ready = current_task_ids.intersection(task.task for task in live.route.upstreams if task.state == "ready")
-            yield _Port(app_routes, route, live, frozenset(ready), age, interim)
+            moving_names = {claim.name for claim in moving if claim in route.claims}
+            yield _Port(app_routes, route, live, frozenset(ready), age, interim, moving_names)
 
     def _judge_urls(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
         """Yield the URLs of one port with their states: first its host names, then its service port on each ingress
@@ -300,6 +304,11 @@ class Serving:
 
         findings = [self._judge_on_host(port, host, name) for host in hosts]
         worst = min(findings, key=lambda finding: _WORST_FIRST.index(finding.state))
+        if (
+            worst.state == UrlState.SERVED
+            and (f"host name {name}" if name else f"port {port.requested.port}") in port.moving
+        ):
+            return _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, "it is still moving from one app to another")
         affected_hosts = (host for finding in findings if finding.reason == worst.reason for host in finding.hosts)
         return worst._replace(hosts=tuple(affected_hosts))
 

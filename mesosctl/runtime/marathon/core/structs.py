@@ -24,11 +24,12 @@ from mesosctl.runtime.marathon.core.job_structs import StoredJobs
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.tasks import TaskStatus
-from mesosctl.shared.marathon_model import Group, Pod, RunSpec, config_version
+from mesosctl.shared.marathon_model import App, Group, Pod, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus, Symptom, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import Availability
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD
+from mesosctl.shared.marathon_model.ingress import IngressClaim, IngressRoute
 
 _INSTANCE_SEPARATOR = ".instance-"
 """The separator between the app's name and the UUID in an instance's id."""
@@ -425,6 +426,10 @@ class Deployment(msgspec.Struct, frozen=True):
     kills: dict[str, tuple[str, ...]] = {}
     """Instances to kill first when an app is scaled down, by app."""
     startup_check: StartupCheck | None = None
+    undoes: bool = False
+    """Whether it is a rollback, whose steps wait for an app only for that app's start-up time."""
+    follows: str = ""
+    """The id of a rollback that must end before this deployment begins."""
 
     @property
     def affected(self) -> tuple[str, ...]:
@@ -568,6 +573,11 @@ def has_checks(app: RunSpec) -> bool:
     return app.has_health_checks or bool(app.readinessChecks)
 
 
+def has_http_check(app: RunSpec) -> bool:
+    """Return whether a check needs an answer to HTTP. A TCP or COMMAND check may pass while the server hangs."""
+    return isinstance(app, App) and bool(app.readinessChecks or any("HTTP" in one.protocol for one in app.healthChecks))
+
+
 class KnownVersion(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """A version whose definition and image are kept, with the indexes of the ports that it uses."""
 
@@ -647,6 +657,20 @@ class Move(msgspec.Struct, frozen=True):
     count: int
 
 
+class Handover(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A URL that an app is taking over from another; see `handovers.py`."""
+
+    route: IngressRoute
+    """The route by which the other app has served the URL. It has no other claim."""
+    port_name: str | None = None
+    """The name of that route's port, whose index may change with the other app's next version."""
+    is_taken: bool = False
+
+    @property
+    def claim(self) -> IngressClaim:
+        return min(self.route.claims)
+
+
 _ENDED_STATES = (ReleaseState.SUCCEEDED, ReleaseState.ROLLED_BACK)
 
 
@@ -663,6 +687,7 @@ class ReleaseRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     trial_since: float = 0.0
     routed: str = ""
     """The configuration whose routes the ingress gets, while instances need different ones; see `route_switch.py`."""
+    handovers: tuple[Handover, ...] = ()
 
     @property
     def open_release(self) -> Release | None:

@@ -214,6 +214,8 @@ class Archive:
                         steps=stored.steps,
                         kills=stored.kills,
                         startup_check=stored.startup_check,
+                        undoes=stored.undoes,
+                        follows=stored.follows,
                     )
                 )
 

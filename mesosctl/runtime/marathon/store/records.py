@@ -132,6 +132,8 @@ class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     kills: dict[str, tuple[str, ...]] = field(name="kills", default={})
     """The instances to kill first when an app is scaled down, by app id."""
     startup_check: StartupCheck | None = field(name="startupCheck", default=None)
+    undoes: bool = field(name="undoes", default=False)
+    follows: str = field(name="follows", default="")
 
 
 def to_stored_deployment(deployment: Deployment) -> StoredDeployment:
@@ -142,6 +144,8 @@ def to_stored_deployment(deployment: Deployment) -> StoredDeployment:
         deployment.steps,
         deployment.kills,
         deployment.startup_check,
+        deployment.undoes,
+        deployment.follows,
     )
 
 

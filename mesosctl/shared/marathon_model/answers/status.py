@@ -155,6 +155,8 @@ class WarningCode(StrEnum):
     """The startup check went on without knowing whether the new instances listen."""
     PORT_UNOPENED = "port-unopened"
     """An instance that a drain has added does not listen, and the drain's deployment was overridden."""
+    CHECK_REDIRECTED = "check-redirected"
+    """A health check passes with a redirect, so it may never reach the app's own code."""
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"

@@ -168,8 +168,7 @@ class Cluster:
                 self._referee.check_success(id)
 
             release = self._leader.find_release(id)
-            # Cancelling a drain only restores the number of instances. Marathon does not check that they work.
-            is_rolled_back = release and release.state == "rolled-back" and not release.is_move
+            is_rolled_back = release and release.state == "rolled-back"
             if is_rolled_back and (id, release.deployment) not in self._successes:
                 self._successes.add((id, release.deployment))
                 self._referee.check_success(id)
@@ -209,8 +208,7 @@ class Cluster:
         self._elect(steps.Elect())
         self._referee.apps = expectations
         # To restore a backup is to ask for the end of all tasks that it does not have.
-        self._referee.unknown_tasks = self._agents.tasks.keys() - known_tasks
-        self._referee.requested_kills |= self._referee.unknown_tasks
+        self._referee.requested_kills |= self._agents.tasks.keys() - known_tasks
 
     def _lose_clients(self) -> None:
         self._commands.clear()

@@ -31,6 +31,9 @@ class Invariant(Enum):
     RULES = "a request never reaches an instance through another version's port or path rules"
     ACCESS = "a version is served with the password and networks of the newest definition, or else with its own"
     REQUESTS = "while an instance of a good version serves, only a version that works takes its requests away"
+    HANDOVER = "whoever serves a URL keeps it until an instance of its successor is available"
+    PROTECTION = "while a path moves, and either app protects it, it never answers publicly"
+    ORDER = "a rollback undoes dependents before their dependencies, and new apps last"
 
 
 class BrokenInvariant(AssertionError):
@@ -83,6 +86,11 @@ class Expectation:
     """The number of instances before a drain raised it. A rollback may restore this or the raised number."""
 
     @property
+    def is_hanging_unnoticed(self) -> bool:
+        """Whether Marathon has neither a known port nor a health check by which to see that a version hangs."""
+        return self.is_forgotten and not self.definition.healthChecks
+
+    @property
     def may_ignore_port(self) -> bool:
         """Whether the last good version may be one without a port. Then a running process counts as working."""
         return not all(get_program(version).ever_listens for version in self.worked)
@@ -95,8 +103,6 @@ class Referee:
         self._agents = agents
         self.apps: dict[str, Expectation] = {}
         self.requested_kills: set[str] = set()
-        self.unknown_tasks: set[str] = set()
-        """The tasks that a restored backup lacks. Marathon cannot know how long they may take to stop."""
         self.is_judging = True
         self._too_short_lived: set[tuple[str, str]] = set()
         """The apps and versions that crash sooner than their latest release allows."""
@@ -132,7 +138,8 @@ class Referee:
             app.must_roll_back = asks_for_rollback and self.is_judging and app.definition.instances > 0
             app.is_unprotected = request.sender is Sender.PLAIN
             # A plain deployment does not wait until the old instances have been probed.
-            app.is_forgotten |= app.is_unprotected and self._agents.now < self._relearned_at.get(id, 0)
+            is_unprobed = app.is_unprotected and self._agents.now < self._relearned_at.get(id, 0)
+            app.is_forgotten |= is_unprobed and not app.definition.healthChecks
 
     def note_scaling(self, definition: App, *, is_move: bool = False) -> None:
         app = self.apps[definition.id]
@@ -202,7 +209,7 @@ class Referee:
             left = max(
                 left, sum(self._is_up(one) if one.version != definition.cmd else self._works(one) for one in others)
             )
-        if left < minimum:
+        if left < minimum and not app.is_hanging_unnoticed:
             self.object_to(task.app, Invariant.CAPACITY, f"a kill of {task.version} leaves {left} of {minimum}")
 
     def check_cancellation(self, definition: App, *, is_plain: bool) -> None:
@@ -228,7 +235,7 @@ class Referee:
             app, definition = self.apps[id], definitions[id]
             if not (app.request and app.request.sender is Sender.WAITING) or app.is_stopped:
                 self.object_to(id, Invariant.ROLLBACK, f"{app.definition.cmd} is rolled back unasked")
-            if all(self._is_sound(one) and not self._lacks_volume(one) for one in self._list_released_with(id)):
+            if all(map(self._is_sound, self._list_released_with(id))):
                 self.object_to(id, Invariant.PROGRESS, f"{app.definition.cmd} is rolled back")
             if definition.instances not in (app.definition.instances, app.count_before_drain):
                 self.object_to(id, Invariant.ROLLBACK, f"the rollback scales to {definition.instances}")
@@ -244,9 +251,9 @@ class Referee:
     def check_success(self, id: str) -> None:
         app = self.apps[id]
         version = app.definition.cmd
-        works = any(task.version == version and self._works(task) for task in self._agents.list_tasks(id))
-        if app.definition.instances and not works:
-            self.object_to(id, Invariant.SUCCESS, f"{version} is reported as working")
+        count = sum(task.version == version and self._works(task) for task in self._agents.list_tasks(id))
+        if count < app.definition.instances and not app.is_hanging_unnoticed:
+            self.object_to(id, Invariant.SUCCESS, f"{version} is reported as working with {count} instances")
 
     def find_unfinished(self) -> BrokenInvariant | None:
         """Return what must still happen if the cluster is left alone, or None."""
@@ -259,7 +266,7 @@ class Referee:
             is_failing = (
                 app.request and app.definition.instances and (never_starts or not app.request.is_outlasted_by(version))
             )
-            if is_failing and app.must_roll_back and not app.is_forgotten:
+            if is_failing and app.must_roll_back and not app.is_hanging_unnoticed:
                 return BrokenInvariant(Invariant.ROLLBACK, f"{id}: {version} is never rolled back")
 
             is_held_up = app.definition.dependencies and not self._is_sound(WEB) and WEB in self._list_released_with(id)
@@ -277,9 +284,6 @@ class Referee:
         if not app.definition.healthChecks and get_program(app.definition.cmd) is not Program.CRASHES:
             app.worked.add(app.definition.cmd)
             app.is_accepted = True
-            # If the version is still starting, Marathon has not seen which ports it uses.
-            has_listened = any(task.listens for task in self._agents.list_tasks(id))
-            app.is_forgotten |= get_program(app.definition.cmd).ever_listens and not has_listened
 
     def _compute_minimum(self, definition: App) -> int:
         minimum = math.ceil(definition.instances * definition.upgradeStrategy.minimumHealthCapacity)
@@ -311,7 +315,7 @@ class Referee:
     def _check_target(self, definition: App) -> None:
         worked = self.apps[definition.id].worked
         # An app without instances returns to the definition with which it was parked, although that may never have run.
-        if definition.instances and definition.cmd not in worked:
+        if definition.instances and definition.cmd not in worked and not self.apps[definition.id].is_forgotten:
             self.object_to(
                 definition.id, Invariant.ROLLBACK, f"it returns to {definition.cmd}, not to {sorted(worked)}"
             )
@@ -327,9 +331,6 @@ class Referee:
     def _is_sound(self, id: str) -> bool:
         return self.is_sound_version(id, self.apps[id].definition.cmd)
 
-    def _lacks_volume(self, id: str) -> bool:
-        return any(task.reserved and task.id in self.unknown_tasks for task in self._agents.list_tasks(id))
-
     def _is_settled(self, id: str) -> bool:
         app, tasks = self.apps[id], self._agents.list_tasks(id)
         is_worker = not get_program(app.definition.cmd).ever_listens and (app.is_accepted or self._is_sound(id))
@@ -341,5 +342,5 @@ class Referee:
         return [other for other in APPS if self.apps[other].request == self.apps[id].request]
 
     def object_to(self, id: str, invariant: Invariant, details: str) -> None:
-        if self.is_judging and not self.apps[id].is_forgotten:
+        if self.is_judging:
             raise BrokenInvariant(invariant, f"{id}: {details}")

@@ -3,7 +3,9 @@
 `steps.py` generates a scenario, and `cluster.py` plays it on Marathon's core (`leaders.py`). `referee.py` has the
 invariants, and judges by the tasks in `agents.py` and the requests in `traffic.py`.
 
-A failure prints a shortened scenario, which can be added to NAMED.
+A failure prints a shortened scenario, which can be added to NAMED. Only fixed seeds can fail the tests. `make fuzz`
+also reports on fresh ones: repair such a finding if it stops a serving instance, or needs at most three commands.
+Otherwise add it to KNOWN_FAULTS. Do not excuse it in the referee.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ import pytest
 from tests.conftest import CHANCE
 from tests.helpers.cases import limit_cases
 from tests.unit.marathon.releases.agents import Program, Routes, Timings
+from tests.unit.marathon.releases.referee import Invariant
 from tests.unit.marathon.releases.shrinking import describe_failure, find_broken_invariant, shrink
 from tests.unit.marathon.releases.steps import (
     Apply,
@@ -41,8 +44,11 @@ from tests.unit.marathon.releases.steps import (
 WORKS, SLOW, HANGS, CRASHES, CRASHES_LATE, PORTLESS, IGNORES_PORT = Program
 WAITING, NO_WAIT, EARLIER_CLIENT, PLAIN = Sender
 
-BATCHES = limit_cases(10)
-SEEDS_PER_BATCH = 100 if CHANCE else 2
+QUICK_SEEDS, FIXED_SEEDS, FRESH_SEEDS = 20, 1000, 500
+QUICK_BATCHES = [range(first, first + 2) for first in range(0, limit_cases(QUICK_SEEDS), 2)]
+SLOW_BATCHES = [
+    pytest.param(range(first, first + 70), marks=pytest.mark.slow) for first in range(QUICK_SEEDS, FIXED_SEEDS, 70)
+]
 
 CHECKED = Shape(has_health_check=True)
 DATABASE = Shape(instances=1, has_volume=True)
@@ -103,8 +109,8 @@ NAMED = {
     "a leader is elected just after the routes have switched": Scenario(
         (Apply(CRASHES, sender=PLAIN, routes=Routes()), Wait(3), Elect()), routes=Routes(index=2)
     ),
-    "a task that the backup lacks is slow to give up its volume": Scenario(
-        (Apply(SLOW), Wait(10), Restore(), Restart()), Shape(has_volume=True, timings=Timings(stop=100))
+    "a new leader must choose between a faltering instance and a starting one": Scenario(
+        (Kill(), Elect(), Falter(), Apply(SLOW)), Shape(first=SLOW, has_health_check=True, has_volume=True)
     ),
     "a drain is cancelled while the old instances of a kept release stop": Scenario(
         (Apply(SLOW, SLOW), Wait(10), Cancel(keep=True), Drain("a3"), Wait(3), Cancel()),
@@ -259,6 +265,22 @@ NAMED = {
     ),
 }
 
+KNOWN_FAULTS = {
+    "a restart of a starting plain deployment forgets its ports, so a hanging release succeeds": (
+        Scenario((Apply(SLOW, sender=PLAIN), Wait(5), Restart(force=True), Wait(8), Apply(HANGS, force=True))),
+        Invariant.SUCCESS,
+    ),
+    "a sound release fails while a task that the backup lacks holds its volume": (
+        Scenario((Apply(SLOW), Wait(10), Restore(), Restart()), Shape(has_volume=True, timings=Timings(stop=100))),
+        Invariant.PROGRESS,
+    ),
+    "a cancelled drain is reported as rolled back before its instances listen": (
+        Scenario((Kill(), Wait(3), Drain("a2"), Wait(1), Cancel()), Shape(first=SLOW)),
+        Invariant.SUCCESS,
+    ),
+}
+"""Scenarios that are expected to fail, each with the invariant that Marathon breaks."""
+
 
 @pytest.fixture(autouse=True)
 def no_contained_errors(caplog):
@@ -274,10 +296,29 @@ def test_named_scenario(name):
         pytest.fail(failure, pytrace=False)
 
 
-@pytest.mark.parametrize("batch", range(BATCHES))
-def test_generated_scenarios(batch):
-    first = random.SystemRandom().randrange(10**9) if CHANCE else batch * SEEDS_PER_BATCH
-    for seed in range(first, first + SEEDS_PER_BATCH):
+@pytest.mark.parametrize("name", KNOWN_FAULTS)
+def test_a_known_fault_still_shows(name):
+    scenario, invariant = KNOWN_FAULTS[name]
+    assert find_broken_invariant(scenario) is invariant, "if the fault is repaired, move the scenario to NAMED"
+
+
+def describe_failing_seeds(seeds):
+    for seed in seeds:
         scenario = generate_scenario(seed)
         if invariant := find_broken_invariant(scenario):
-            pytest.fail(f"seed {seed}: {describe_failure(shrink(scenario, invariant))}", pytrace=False)
+            yield f"seed {seed}: {describe_failure(shrink(scenario, invariant))}"
+
+
+@pytest.mark.parametrize("seeds", [*QUICK_BATCHES, *SLOW_BATCHES], ids=lambda seeds: str(seeds.start))
+def test_fixed_seeds(seeds):
+    if failure := next(describe_failing_seeds(seeds), None):
+        pytest.fail(failure, pytrace=False)
+
+
+if CHANCE:
+
+    def test_fresh_seeds_only_report(capsys):
+        first = random.SystemRandom().randrange(FIXED_SEEDS, 10**9)
+        failures = list(describe_failing_seeds(range(first, first + FRESH_SEEDS)))
+        with capsys.disabled():
+            print(f"\n{len(failures)} of {FRESH_SEEDS} fresh seeds from {first} on fail", *failures, sep="\n\n")

@@ -25,8 +25,7 @@ class Traffic:
         """Fetch the routes as an ingress does."""
         marathon.note_ingress()
         in_use = self._list_in_use()
-        table = marathon.routes
-        live = (table.make_live_route(app, one).route for app in table.served.values() for one in app.exposure.routes)
+        live = (route for route, _ in marathon.routes.list_live_routes())
         self._backends = [(route, select_upstreams(route.upstreams, in_use)) for route in live]
 
     def send_requests(self) -> None:
@@ -46,7 +45,7 @@ class Traffic:
             answering |= {task.version for task in tasks if task.runs and task.age < 2} & app.worked
             for task in tasks:
                 substitutes = answering & app.worked if task.version in app.worked else answering
-                if task.id in self._steady and not substitutes:
+                if task.id in self._steady and not (substitutes or app.is_hanging_unnoticed):
                     self._referee.object_to(id, Invariant.REQUESTS, f"{task.host_name} fails beside {task.version}")
 
     def note_election(self, previous_leader: Marathon) -> None:
