@@ -205,10 +205,11 @@ class ReleaseRequests:
     ) -> None:
         """Undo these changes one by one, each after the apps and pods that may need it have returned."""
         dependencies, awaited = set(self._plan.dependencies), set[str]()
+        needed = {id for _, id in dependencies}
 
-        def rank(undo: _Undo) -> tuple[bool, bool, bool]:
+        def rank(undo: _Undo) -> tuple[bool, ...]:
             is_needed = any((other.change.id, undo.change.id) in dependencies for other in pending)
-            return undo.change.id != failed, undo.change.kind is ChangeKind.CREATE, is_needed
+            return undo.change.id != failed, undo.change.kind is ChangeKind.CREATE, is_needed, undo.change.id in needed
 
         while pending:
             pending.remove(undo := min(pending, key=rank))

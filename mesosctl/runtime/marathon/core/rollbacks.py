@@ -17,7 +17,7 @@ from mesosctl.runtime.marathon.core.release_records import ReleaseRecords, is_sa
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
 from mesosctl.shared.marathon_model import Group, RunSpec, ValidationError, config_version, put, with_instances
-from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState, SymptomKind
 from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.group import find_spec
 from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
@@ -180,9 +180,11 @@ class Rollbacks:
 
     def _has_failed(self, app: RunSpec) -> bool:
         release = self.records.get(app.id).open_release
-        if release and release.failed_app:
-            return release.failed_app == app.id
-        return find_release_failure(self.core.diagnose(app).symptoms or ()) is not None
+        if release and release.failed_app == app.id:
+            return True
+        # An app whose labels ask for a URL that cannot be served may still work for its dependents.
+        symptoms = (one for one in self.core.diagnose(app).symptoms or () if one.kind != SymptomKind.NOT_SERVED)
+        return find_release_failure(symptoms, since=config_version(app)) is not None
 
     def _find_target(self, app_id: str) -> RunSpec | None:
         """Return the definition that undoes the app's release, or None if there is none."""

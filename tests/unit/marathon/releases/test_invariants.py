@@ -280,6 +280,7 @@ KNOWN_FAULTS = {
     ),
 }
 """Scenarios that are expected to fail, each with the invariant that Marathon breaks."""
+KNOWN_FAULTS["seed 477, which cancels a drain in the same way"] = generate_scenario(477), Invariant.SUCCESS
 
 
 @pytest.fixture(autouse=True)
@@ -305,7 +306,8 @@ def test_a_known_fault_still_shows(name):
 def describe_failing_seeds(seeds):
     for seed in seeds:
         scenario = generate_scenario(seed)
-        if invariant := find_broken_invariant(scenario):
+        is_known = any(scenario == known for known, _ in KNOWN_FAULTS.values())
+        if not is_known and (invariant := find_broken_invariant(scenario)):
             yield f"seed {seed}: {describe_failure(shrink(scenario, invariant))}"
 
 

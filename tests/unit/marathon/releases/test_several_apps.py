@@ -125,7 +125,8 @@ def test_a_dependent_is_awaited_only_for_its_start_up_time():
 
 def test_a_failed_dependency_returns_at_once():
     before = {**API_AND_SITE, "/z": Member(needs="/web")}
-    run = FolderRun(Change(before, {**before, "/api": Member(program=CRASHES)}))
+    after = {**NEXT_API_AND_SITE, "/api": Member(program=CRASHES_LATE), "/z": Member(program=HANGS, needs="/web")}
+    run = FolderRun(Change(before, after, has_checks=False))
     run.play(0).wait_until(lambda: any(progress.deployment.undoes for progress in run.marathon.deployments))
     (rollback,) = run.marathon.deployments
     assert [{action.app for action in step.actions} for step in rollback.deployment.steps] == [{"/api", "/z"}, {"/web"}]
