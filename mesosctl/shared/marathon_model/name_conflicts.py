@@ -19,6 +19,8 @@ from mesosctl.shared.marathon_model.group import Group, collect_apps, collect_ru
 from mesosctl.shared.marathon_model.ingress import find_new_conflicts, find_new_outages
 from mesosctl.shared.marathon_model.names import find_taken_names
 
+_TAKEN_ADVICE = "to move it, change both apps together. To rename an app, give both the same HAPROXY_DEPLOYMENT_GROUP"
+
 
 def find_ingress_conflicts(
     old: Group, new: Group, *, is_own: Callable[[str], bool], has_ingress: bool
@@ -41,8 +43,8 @@ def find_ingress_conflicts(
         taken |= dict.fromkeys(find_new_claim_conflicts(collect_apps(old).values(), collect_apps(new).values()))
 
     return [
-        Violation("/labels", f"{id} cannot be exposed: {reason}", code, id=id)
-        for code, reasons in ((Code.NAME_TAKEN, taken), (Code.INVALID, outages))
+        Violation("/labels", f"{id} cannot be exposed: {reason}", code, fix, id)
+        for code, reasons, fix in ((Code.NAME_TAKEN, taken, _TAKEN_ADVICE), (Code.INVALID, outages, ""))
         for id, reason in reasons
     ]
 

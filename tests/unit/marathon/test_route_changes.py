@@ -11,11 +11,13 @@ from mesosctl.runtime.marathon.core.route_switch import RouteSwitch
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.answers.serving import RouteFault
 from mesosctl.shared.marathon_model.consequences import ClusterServices, compute_consequences
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.names import VIP_DOMAIN
 from mesosctl.shared.marathon_model.succession import compute_interim_routes
 from tests.unit.marathon.release_site import OPEN, REFUSED, Site
+from tests.unit.marathon.served_apps import Cluster
 
 ROLLBACK = StartupCheck(rolls_back=True)
 OK, BROKEN = (ProbeResult(connected=True, status=status) for status in (200, 500))
@@ -318,3 +320,15 @@ def test_routes_switch_again_only_when_the_new_version_has_outlived_its_crash():
         assert list_served(site) == {"http://a/": "v1"}
     site.run(20)
     assert (list_served(site), site.diagnosis.release.state) == ({"http://b/": "v2"}, "succeeded")
+
+
+@pytest.mark.parametrize(("is_reachable", "commands"), [(True, ["v2"]), (False, ["v1", "v2"])])
+def test_old_instances_outlast_a_switch_to_tasks_that_the_ingress_cannot_use(is_reachable, commands):
+    site = start_site()
+    site.release(ROLLBACK, cmd="v2", **make_fields(VHOST="a", BACKEND_PROTOCOL="h2"))
+    for _ in range(19):
+        site.run(1)
+        tasks = () if is_reachable else site.list_tasks("v2")
+        faults = [RouteFault(reason="tasks-unreachable", message="no HTTP/2", task=task) for task in tasks]
+        Cluster.report(site, "h1", *faults, hosts=("h1",))
+    assert site.commands == commands

@@ -109,14 +109,16 @@ class Handovers:
 
     def list_routes(self) -> Iterator[IngressRoute]:
         """Yield a route without upstreams for each URL that its predecessor serves."""
+        held = self.switch.held
         for app_id in sorted(self._successors):
             for handover in self.records.get(app_id).handovers:
                 successor = self.core.routes.requested_urls.find(handover.claim)
                 if successor is None:
                     continue
                 # Only an equal claim takes a path out of the old routes that the predecessor may still have.
-                is_held_back = handover.route.app in self.switch.held and handover.claim not in successor.claims
-                if not handover.is_taken or app_id in self.switch.held or is_held_back:
+                is_held_back = handover.route.app in held and handover.claim not in successor.claims
+                has_lost_it = app_id in held and not UrlIndex(list_routes(held[app_id])).find(handover.claim)
+                if not handover.is_taken or has_lost_it or is_held_back:
                     yield self._make_route(handover, successor)
 
     def _make_handover(self, before: IngressRoute, url: IngressRoute) -> Handover:

@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
 from mesosctl.shared.marathon_model import Group, RunSpec, ValidationError, config_version, put, with_instances
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState, SymptomKind
-from mesosctl.shared.marathon_model.answers.release import find_release_failure
+from mesosctl.shared.marathon_model.answers.release import CRASHES_UNTIL_FAILURE, find_release_failure
 from mesosctl.shared.marathon_model.group import find_spec
 from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
 from mesosctl.shared.marathon_model.names import collect_name_claims
@@ -182,8 +182,12 @@ class Rollbacks:
         release = self.records.get(app.id).open_release
         if release and release.failed_app == app.id:
             return True
+        # An app that only waits for the others of its deployment has no symptoms, even if it keeps crashing.
+        diagnosis = self.core.diagnose(app)
+        if diagnosis.failing and diagnosis.failing.current and diagnosis.failing.crashes >= CRASHES_UNTIL_FAILURE:
+            return True
         # An app whose labels ask for a URL that cannot be served may still work for its dependents.
-        symptoms = (one for one in self.core.diagnose(app).symptoms or () if one.kind != SymptomKind.NOT_SERVED)
+        symptoms = (one for one in diagnosis.symptoms or () if one.kind != SymptomKind.NOT_SERVED)
         return find_release_failure(symptoms, since=config_version(app)) is not None
 
     def _find_target(self, app_id: str) -> RunSpec | None:

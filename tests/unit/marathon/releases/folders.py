@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from random import Random
 
 import msgspec
@@ -70,14 +70,14 @@ class FolderRun:
         return self._leader.marathon
 
     def play(self, seconds: int = 150) -> FolderRun:
-        self._send(self._change.before, 0, None)
+        self.send(self._change.before, 0, None)
         while self.marathon.deployments or not all(task.age > 35 for task in self.agents.tasks.values()):
             self._advance()
         if self._change.is_full:
             self.agents.slots = {host: self.agents.count_tasks(host) + (host == HOSTS[0]) for host in HOSTS}
         self._send_requests()
 
-        release, self._goal = self._send(self._change.after, 1, POLICY), 1
+        release, self._goal = self.send(self._change.after, 1, POLICY), 1
         for second in range(seconds):
             self._leader.flush()
             if second in self._change.elect_at:
@@ -95,12 +95,6 @@ class FolderRun:
         for _ in range(seconds):
             self._send_requests()
             self._advance()
-
-    def wait_until(self, condition: Callable[[], bool]) -> None:
-        deadline = self.agents.now + POLICY.timeout_seconds
-        while not condition():
-            assert self.agents.now < deadline
-            self.wait(1)
 
     def list_versions(self) -> dict[str, str]:
         return {task.app: task.version.split()[0] for task in self.agents.tasks.values()}
@@ -121,7 +115,7 @@ class FolderRun:
         self._leader.deliver_news()
         self._leader.flush()
 
-    def _send(self, folder: Folder, number: int, check: StartupCheck | None) -> str:
+    def send(self, folder: Folder, number: int, check: StartupCheck | None, *, force: bool = False) -> str:
         root = self.marathon.root
         for id, member in folder.items():
             labels = {"GROUP": "external", "VHOST": member.hosts, "PATH": member.paths}
@@ -140,7 +134,7 @@ class FolderRun:
             app = self.marathon.apps.get(id)
             root = put(root, update_app(app, fields, partial=True) if app else parse_app(fields))
         planned = self.marathon.plan_update(self.marathon.root, root, startup_check=check)
-        return self.marathon.commit_update(planned, force=False).id
+        return self.marathon.commit_update(planned, force=force).id
 
     def _clean_up_after_failure(self, release_id: str) -> None:
         """Do what `app apply` does once the release has failed: cancel it, or else destroy its new apps."""

@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from mesosctl.runtime.marathon.api.names import NameRoutes
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from tests.helpers.cases import limit_cases
 from tests.unit.marathon.releases.agents import Program
 from tests.unit.marathon.releases.folders import Change, FolderRun, Member, generate_change
@@ -123,13 +124,18 @@ def test_a_dependent_is_awaited_only_for_its_start_up_time():
     run.check_end()
 
 
-def test_a_failed_dependency_returns_at_once():
-    before = {**API_AND_SITE, "/z": Member(needs="/web")}
-    after = {**NEXT_API_AND_SITE, "/api": Member(program=CRASHES_LATE), "/z": Member(program=HANGS, needs="/web")}
-    run = FolderRun(Change(before, after, has_checks=False))
-    run.play(0).wait_until(lambda: any(progress.deployment.undoes for progress in run.marathon.deployments))
-    (rollback,) = run.marathon.deployments
-    assert [{action.app for action in step.actions} for step in rollback.deployment.steps] == [{"/api", "/z"}, {"/web"}]
+@pytest.mark.parametrize(
+    ("is_crashing", "expected"), [(True, [{"/api", "/z"}, {"/web"}]), (False, [{"/z"}, {"/web"}, {"/api"}])]
+)
+def test_only_a_failed_dependency_returns_at_once(is_crashing, expected):
+    after = {**NEXT_API_AND_SITE, "/z": Member(program=HANGS, needs="/web")}
+    run = FolderRun(Change({**API_AND_SITE, "/z": Member(needs="/web")}, after)).play(27)
+    if is_crashing:
+        run.agents.starts_fail_until = run.agents.now + 60
+        run.agents.list_tasks("/api")[0].exits_after = 0
+    run.wait(20)
+    rollback = run.marathon.cancel(*run.marathon.list_deployment_ids("/api"), startup_check=StartupCheck())
+    assert [{action.app for action in step.actions} for step in rollback.steps] == expected
 
 
 def test_a_cancelled_new_app_keeps_its_url_and_dns_name_until_it_stops():
@@ -145,6 +151,14 @@ def test_a_successor_that_has_worked_and_fails_answers_503():
     run = FolderRun(Change(SITE, {"/api": Member("a", "/x", CRASHES_LATE)}, elect_at=(18,))).play(22)
     assert run.answers["a/x"][:3] == ["/web v0", "/api v1", "503"]
     assert "/web v0" not in run.answers["a/x"][1:]
+
+
+def test_a_url_stays_with_its_successor_through_that_app_s_next_release():
+    before = {"/old": Member("a"), "/new": Member("b")}
+    run = FolderRun(Change(before, {"/old": Member("c", program=HANGS), "/new": Member("a")})).play(25)
+    run.send({"/new": Member("a", "/ /q", SLOW)}, 2, StartupCheck(), force=True)
+    run.wait(10)
+    assert run.answers["a/"] == ["/old v0", "/new v1"]
 
 
 def test_no_old_instance_stays_for_a_url():
