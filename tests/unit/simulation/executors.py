@@ -139,6 +139,9 @@ class _Outside:
         self._command = _Command(self._container, task)
         self._command.start(executor.on_started, executor.on_failed, executor.on_exited)
 
+    def terminate_rest(self) -> None:
+        """Do nothing, because a simulated command has only one process."""
+
     def signal(self, number: int) -> None:
         if self._command:
             self._command.signal(number)
@@ -173,6 +176,9 @@ class _Command:
             started()
 
         container.after(container.world.latency(), begin)
+
+    def terminate_rest(self) -> None:
+        """Do nothing, because a simulated command has only one process."""
 
     def signal(self, number: int) -> None:
         if number == signal.SIGKILL:
