@@ -20,6 +20,12 @@ def fake_client(folder: Path, monkeypatch: pytest.MonkeyPatch, script: str) -> N
     monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
 
 
+def list_docker_folders(folder: Path, engine_pid: int) -> list[str]:
+    functions = files("mesosctl.engine").joinpath("prerequisites.sh").read_text().partition('\nif [ "$docker" = 1 ]')[0]
+    script = f"{functions}\ndocker_main_pid={engine_pid}\ndocker_folders {folder}/config.toml"
+    return subprocess.run(["sh", "-c", script], capture_output=True, text=True).stdout.split()
+
+
 CONTAINERD = "echo '/srv/docker|[[driver-type io.containerd.snapshotter.v1]]'"
 
 
@@ -38,9 +44,13 @@ def test_the_disk_of_the_images_is_checked(
 ) -> None:
     fake_client(tmp_path, monkeypatch, client)
     (tmp_path / "config.toml").write_text(settings)
-    functions = files("mesosctl.engine").joinpath("prerequisites.sh").read_text().partition('\nif [ "$docker" = 1 ]')[0]
-    script = f"{functions}\ndocker_folders {tmp_path}/config.toml"
-    assert subprocess.run(["sh", "-c", script], capture_output=True, text=True).stdout.split() == folders
+    assert list_docker_folders(tmp_path, engine_pid=700) == folders
+
+
+def test_a_stopped_engine_is_not_asked_for_its_folders(tmp_path: Path, monkeypatch) -> None:
+    fake_client(tmp_path, monkeypatch, f"touch {tmp_path}/woken")
+    assert list_docker_folders(tmp_path, engine_pid=0) == ["/var/lib/docker", "/var/lib/containerd"]
+    assert not (tmp_path / "woken").exists()
 
 
 def test_a_bundle_takes_the_variant_for_the_hosts(tmp_path: Path, monkeypatch) -> None:
