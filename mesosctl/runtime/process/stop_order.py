@@ -1,8 +1,11 @@
 """Sends SIGTERM to a task's processes, parents first, so that a server can stop its own workers.
 
 Celery and rq, for example, finish their jobs after SIGTERM, but lose them if the process of a job gets the signal too.
-A shell forwards no signal, so its children get SIGTERM together with it. Any other process gets it when its parent has
-exited, or shortly before SIGKILL.
+A shell forwards no signal by itself, so its children get SIGTERM together with it. Any other process gets it when its
+parent has exited, or shortly before SIGKILL.
+
+A background job of a shell with a trap is such another process. The trap usually forwards the signal, and a second one
+would make a worker drop its job. A trap cannot forward to the foreground, because it runs only after that command.
 
 What a process starts after its own SIGTERM gets no signal, because that is how a shell's trap cleans up.
 """
@@ -11,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import stat
 from collections.abc import Iterable
 from pathlib import Path
 from signal import Signals
@@ -110,9 +114,23 @@ class OrderedStop:
         """Remove these processes from the waiting ones, and so on downwards through shells. Return parents first."""
         taken = list(pids)
         for pid in taken:
-            if self._waiting.pop(pid).is_shell:
-                taken += [child for child, one in self._waiting.items() if one.parent == pid and child not in taken]
+            if (status := self._waiting.pop(pid)).is_shell:
+                children = (child for child, one in self._waiting.items() if one.parent == pid and child not in taken)
+                may_forward = status.handles(Signals.SIGTERM) and not _has_background_input(pid)
+                taken += [child for child in children if not (may_forward and _has_background_input(child))]
         return taken
+
+
+def _has_background_input(pid: int) -> bool:
+    """Return whether a process reads from a read-only /dev/null, which a shell gives to each background job.
+
+    A task's own standard input is a /dev/null that is also writable. The link's mode shows how a file was opened.
+    """
+    link = f"/proc/{pid}/fd/0"
+    try:
+        return os.readlink(link) == os.devnull and not os.lstat(link).st_mode & stat.S_IWUSR
+    except OSError:
+        return False
 
 
 def _read_statuses(pids: Iterable[int]) -> dict[int, ProcessStatus]:

@@ -31,8 +31,8 @@ from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.secret_values import secret_data
 from mesosctl.runtime.task_labels import STOPS_PARENTS_FIRST, label_value
 
-_NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),)
-"""The file action for `posix_spawn` that makes /dev/null the standard input."""
+_NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0),)
+"""The file action for `posix_spawn` that makes /dev/null the standard input. `stop_order.py` needs it writable."""
 _IGNORED_BY_PYTHON = (signal.SIGPIPE, signal.SIGXFSZ)
 """The signals that Python ignores. A task must get their default handling back."""
 _KILL_SECONDS = 5.0

@@ -42,7 +42,9 @@ PATIENT = 600
 CASES = {
     "job": ("exec {run} waits", ["waits signalled"]),
     "job-below-shells": ("sh -c '{run} waits; :'; :", ["waits signalled"]),
-    "job-below-trap": ("trap 'wait; echo trap >>{log}' TERM; {run} waits & wait", ["waits signalled", "trap"]),
+    "job-below-trap": ("trap 'echo trap >>{log}' TERM; {run} waits; :", ["waits signalled", "trap"]),
+    "forwarded-by-trap": ("trap 'sleep 0.3; kill $!; wait $!' TERM; {run} waits & wait", ["waits signalled"]),
+    "kept-by-trap": ("trap wait TERM; {run} waits & wait", ["waits signalled", "child signalled"]),
     "orphan": ("exec {run} leaves", ["leaves signalled", "child signalled"]),
     "not-forwarded": ("exec {run} waits", ["waits signalled", "child signalled"]),
     "clean-up": (
@@ -80,15 +82,16 @@ def test_parents_get_the_signal_first(site, request, is_pod, tracking):
     for name in CASES:
         site.master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID(name)))
     assert ends(site.master, 2).keys() == {"orphan", "other-framework"}
-    eventually(lambda: all("signalled" in log.read_text() for log in logs.values()))
+    eventually(lambda: {name for name in logs if "signalled" not in logs[name].read_text()} == {"kept-by-trap"})
 
     # A second kill shortens the grace period, and with it the time that the parent has.
     short = KillPolicy(DurationInfo(5 * 10**9))
-    site.master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID("not-forwarded"), short))
-    assert "grace period" not in ends(site.master, 1)["not-forwarded"].message
+    for name in ("not-forwarded", "kept-by-trap"):
+        site.master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID(name), short))
+    assert not [status for status in ends(site.master, 2).values() if "grace period" in status.message]
     for name in CASES:
         site.folder.joinpath(f"{name}.log.done").touch()
-    ends(site.master, 4)
+    ends(site.master, 5)
 
     logged = {name: sorted(log.read_text().splitlines()[1:]) for name, log in logs.items()}
     assert logged == {name: sorted(lines) for name, (_, lines) in CASES.items()}

@@ -39,7 +39,7 @@ _WRAPPER_SCRIPT = """\
 trap : HUP INT QUIT USR1 USR2 ALRM
 trap _stopping=1 TERM
 exec 3>&2 2>/dev/null
-"$@" </dev/null 2>&3 3>&-
+"$@" <>/dev/null 2>&3 3>&-
 status=$?
 _tries=0
 while _rest=; read -r _rest </proc/thread-self/children; test -n "$_rest" && test $_tries -lt 100; do

@@ -546,7 +546,7 @@ class NestedContainers:
         """
         if surroundings.outlives_agent:
             return self._checkpoint.open_status(name_of(container_id))
-        return open(os.devnull, "rb")
+        return open(os.devnull, "r+b")
 
     def _register(self, container: NestedContainer) -> None:
         """Start watching a new container, and checkpoint it. A failure to checkpoint is only logged."""
