@@ -130,7 +130,7 @@ class VersionHistory:
         self._previous_good = diagnosis.previous_good if diagnosis else ""
         release = diagnosis.release if diagnosis else None
         self.unfinished_release = release if release and release.state in _UNFINISHED else None
-        self.running_rollback = release if release and release.state == ReleaseState.ROLLING_BACK else None
+        self.running_rollback = release if release and release.returning_version else None
 
         # A release can fail after its deployment has finished. Only the rollback that follows it shows that.
         rollbacks = self._find_versions_with_events("rolled-back")

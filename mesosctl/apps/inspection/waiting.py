@@ -336,6 +336,8 @@ class _Poller:
         """The version that each app is expected to have, from the first successful poll on."""
         self._followed_releases = {deployment.id for deployment in deployments}
         """The ids of the awaited releases, and of those whose rollback is awaited."""
+        self._returning: set[str] = set()
+        """The ids of the apps that were being rolled back at the first poll."""
         begun = min((deployment.version for deployment in deployments), default="")
         self._last = Snapshot(apps={}, begun=begun)
         self.is_deploying = True
@@ -356,6 +358,7 @@ class _Poller:
             for app in apps.values():
                 if app.release and app.release.state == ReleaseState.ROLLING_BACK:
                     self._followed_releases.add(app.release.id)
+                    self._returning.add(app.id)
 
         if not self._deployments:
             self.is_deploying = any(app.deployments for app in apps.values())
@@ -399,6 +402,9 @@ class _Poller:
             if id not in snapshot.apps:
                 raise DeploymentReplaced(f"{id} has been destroyed")
             raise DeploymentReplaced(f"another change of {id} replaced {_describe_deployments(self._deployments)}")
+        for id, app in snapshot.apps.items():
+            if app.outdated and app.release and app.release.state == ReleaseState.STOPPED and id in self._returning:
+                raise DeploymentReplaced(f"the rollback of {id} was cancelled, and its old instances still run")
 
 
 def _describe_deployments(deployments: Sequence[Deployment]) -> str:

@@ -261,6 +261,8 @@ class AppsRelease:
         except MesosctlError as error:
             self._emit(RollbackEnded(is_complete=False))
             lines = [secret.text for secret in kept_secrets]
+            removed = (id for id, result in requests.results.items() if result is RollbackResult.DESTROYED)
+            lines += [f"{id} {self._describe_result(id)}" for id in removed]
             if not requests.results and (promise := self.tracker.describe_automatic_rollback()):
                 lines.append(promise)
             return make_failed_rollback_error(self._connection, cause, error, lines)

@@ -75,7 +75,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
             return AppRollbackPlan(
                 pending=False,
                 changes=(SpecChange(id=present.id, kind=ChangeKind.NONE),),
-                version=release.rollback_version,
+                version=release.returning_version,
                 running=Deployment(release.deployment, history.names[0]),
             )
 

@@ -19,7 +19,9 @@ from mesosctl.shared.marathon_model.group import Group, collect_apps, collect_ru
 from mesosctl.shared.marathon_model.ingress import find_new_conflicts, find_new_outages
 from mesosctl.shared.marathon_model.names import find_taken_names
 
-_TAKEN_ADVICE = "to move it, change both apps together. To rename an app, give both the same HAPROXY_DEPLOYMENT_GROUP"
+_TAKEN_ADVICE = (
+    "to move it, change both apps in one `app apply`. To rename an app, give both the same HAPROXY_DEPLOYMENT_GROUP"
+)
 
 
 def find_ingress_conflicts(

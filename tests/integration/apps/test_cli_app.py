@@ -220,6 +220,24 @@ def test_no_command_reports_a_rollback_to_a_version_that_crashes(cli: Cli) -> No
     cli("destroy", "both", "--yes", "--force")
 
 
+def test_a_repeated_rollback_follows_the_first_one(cli: Cli) -> None:
+    ready = cli.folder / "first-is-ready"
+    ready.touch()
+    check = {"protocol": "COMMAND", "command": {"value": f"test $V = 2 -o -e {ready}"}, "intervalSeconds": 1}
+    cli("run", "-", "--stable", "0", given=sleeper("twice", env={"V": "1"}, healthChecks=[check]))
+    cli("update", "twice", "env.V=2", "--stable", "0")
+    ready.unlink()
+    cli("rollback", "twice", "--no-wait")
+
+    with cli.start("rollback", "twice", "--stable", "0", stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as again:
+        assert again.stdout
+        assert any("is already being rolled back" in line for line in again.stdout)
+        ready.touch()
+        told = again.communicate(timeout=WAIT_SECONDS)[0]
+    assert again.returncode == ExitCode.OK, told
+    assert cli.get("/v2/apps/twice")["app"]["env"] == {"V": "1"}
+
+
 def test_a_rollback_warns_if_the_restored_version_has_crashed(cli: Cli) -> None:
     marker = cli.folder / "has-crashed"
     crashes_once = f"mkdir {marker} && exit 7; sleep 1000"

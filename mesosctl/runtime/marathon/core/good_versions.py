@@ -242,6 +242,5 @@ def _compute_trial_seconds(release: Release | None, configuration: str) -> float
         return STABLE_SECONDS
     if release.configuration == configuration:
         return release.policy.stable_seconds
-    return (
-        math.inf if release.state == ReleaseState.ROLLING_BACK else max(STABLE_SECONDS, release.earlier_stable_seconds)
-    )
+    is_undone = release.state == ReleaseState.ROLLING_BACK or configuration == release.undone
+    return math.inf if is_undone else max(STABLE_SECONDS, release.earlier_stable_seconds)

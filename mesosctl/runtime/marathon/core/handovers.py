@@ -4,8 +4,8 @@ A URL here is one claim: a host name with a path, or a service port. It *moves* 
 it, by an equal claim or by a shorter or longer path. That app is the *successor*, and its record has a `Handover` for
 as long as the move lasts. Meanwhile the URL has a route of its own, to whichever instances the *predecessor* has.
 
-That route has the restrictions of both apps. If the successor has fewer, the move lasts until its deployment has
-replaced all old instances, because those may rely on the protection. The route then outlives even its app.
+That route has the restrictions of both apps. If the successor has fewer, the move lasts until all its old instances
+have been replaced, because those may rely on the protection. The route then outlives even its app.
 """
 
 from __future__ import annotations
@@ -34,8 +34,6 @@ class Core(RouteSource, Protocol):
 
     ports: PortChecks
     routes: RouteTable
-
-    def list_deployment_ids(self, app_id: str) -> tuple[str, ...]: ...
 
 
 class Before(NamedTuple):
@@ -158,8 +156,7 @@ class Handovers:
 
         instances = [instance for instance in self.core.instances(app_id) if instance.goal is Goal.RUNNING]
         current = [instance for instance in instances if config_version(instance.app) == config_version(app)]
-        is_replacing = len(current) < len(instances) and self.core.list_deployment_ids(app_id)
-        if is_replacing and _lifts_restriction(handover.route, route):
+        if len(current) < len(instances) and _lifts_restriction(handover.route, route):
             return False
         predecessors = self.core.instances(handover.route.app) if self._find_routed_version(handover.route.app) else ()
         if not any(instance.goal is Goal.RUNNING for instance in predecessors):

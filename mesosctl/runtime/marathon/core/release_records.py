@@ -286,6 +286,7 @@ class ReleaseRecords:
             target=target,
             target_instances=count,
             earlier_stable_seconds=max(earlier.policy.stable_seconds, earlier.earlier_stable_seconds) if earlier else 0,
+            undone=earlier.undone if earlier else "",
         )
 
     def _choose_target(self, record: ReleaseRecord, old: RunSpec) -> tuple[KnownVersion | None, int]:
@@ -330,6 +331,7 @@ class ReleaseRecords:
             configuration=target.configuration,
             target=target,
             target_instances=new.instances,
+            undone=config_version(old),
             restores=None,
         )
         # The version that is being undone may have worked for a while, but no later rollback should return to it.

@@ -608,6 +608,8 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     target_instances: int = 0
     earlier_stable_seconds: float = 0.0
     """The longest trial of the releases that this one has overridden. Their versions must still pass it to be good."""
+    undone: str = ""
+    """The configuration that a rollback has begun to replace. It never becomes good, even if the rollback stops."""
     restores: KnownVersion | None = None
     """If the user has asked for an earlier good version, that version. Its ports replace those of `target`."""
     failed_app: str = ""
@@ -639,6 +641,7 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             deployment=self.deployment,
             rollback_version=self.target.version if self.target else "",
             rollback_instances=self.target_instances,
+            restored_version=self.restores.version if self.restores else "",
             failed_app=self.failed_app,
             reason=self.reason,
             symptom=self.symptom,

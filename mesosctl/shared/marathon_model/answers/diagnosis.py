@@ -247,6 +247,8 @@ class ReleaseStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The version that a rollback restores, or "" if there is none."""
     rollback_instances: int = 0
     """The number of instances that a rollback restores."""
+    restored_version: str = ""
+    """The earlier good version that this release deploys again, if a user has asked for one."""
     failed_app: str = ""
     """The app that made the release fail. It may be another app of the same request."""
     reason: str = ""
@@ -254,6 +256,13 @@ class ReleaseStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     symptom: Symptom | None = None
     note: str = ""
     """Why Marathon did not roll the app back, although it was asked to."""
+
+    @property
+    def returning_version(self) -> str:
+        """The version that a rollback in progress is restoring, whoever has begun it, or ""."""
+        if self.state == ReleaseState.ROLLING_BACK:
+            return self.rollback_version
+        return self.restored_version if self.state == ReleaseState.DEPLOYING else ""
 
     @property
     def may_roll_back(self) -> bool:

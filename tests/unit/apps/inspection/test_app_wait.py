@@ -330,6 +330,15 @@ def test_a_rollback_is_complete_only_when_marathon_has_seen_it_work(id: str) -> 
         measure_wait([running], goal, 60)
 
 
+def test_a_rollback_that_is_stopped_ends_the_wait_unless_only_the_restored_version_runs() -> None:
+    running, stopped = (released(state, id="d-0", deployment="d-1") for state in ("rolling-back", "stopped"))
+    goal = WaitGoal(awaits_rollback=True)
+
+    assert measure_wait([running, stopped], goal, 60) == 2
+    with pytest.raises(DeploymentReplaced, match="the rollback of /web was cancelled"):
+        measure_wait([running, {**stopped, "tasks": [task(version=EARLIER)]}], goal, 60)
+
+
 class TestVerdictOfMarathon:
     @pytest.mark.parametrize("polls", [1, 40])
     def test_only_the_verdict_ends_the_wait(self, polls: int) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from random import Random
 
 import msgspec
@@ -62,6 +62,8 @@ class FolderRun:
         self._store: dict[str, bytes] = {}
         self._leader = Leader(self._store, self.agents, self._check_kill)
         self._in_use: set[str] = set()
+        self.is_strict = not change.is_full
+        """Whether each URL must have an instance, and a rollback must keep its order."""
         self.answers: dict[str, list[str]] = {url: [] for url in URLS}
         """How each URL has been answered in turn, such as `/web v0`, `503` or `/admin v1 with password`."""
 
@@ -69,7 +71,7 @@ class FolderRun:
     def marathon(self):
         return self._leader.marathon
 
-    def play(self, seconds: int = 150) -> FolderRun:
+    def play(self, seconds: int = 150, until: Callable[[], bool] = lambda: False) -> FolderRun:
         self.send(self._change.before, 0, None)
         while self.marathon.deployments or not all(task.age > 35 for task in self.agents.tasks.values()):
             self._advance()
@@ -89,6 +91,8 @@ class FolderRun:
             self._clean_up_after_failure(release)
             self._send_requests()
             self._advance()
+            if until():
+                break
         return self
 
     def wait(self, seconds: int) -> None:
@@ -189,12 +193,12 @@ class FolderRun:
 
         # A successor that has worked and then fails answers 503, and so does one without instances.
         may_fail = members[1].program is Program.CRASHES_LATE or not all(member.instances for member in members)
-        if not (tasks or may_fail or self._change.is_full):
+        if not (tasks or may_fail) and self.is_strict:
             raise BrokenInvariant(Invariant.HANDOVER, f"{url} is not served: {self.answers[url]}")
 
     def _check_kill(self, task: Task) -> None:
         """Check that a rollback stops no sound new version that another app's new version may still need."""
-        if self._undone_at is None or self._change.is_full or not (task.version[:2] == "v1" and task.program.is_sound):
+        if self._undone_at is None or not (self.is_strict and task.version[:2] == "v1" and task.program.is_sound):
             return
         for other in self.agents.tasks.values():
             if (

@@ -9,7 +9,7 @@ from mesosctl.runtime.marathon.api.names import NameRoutes
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from tests.helpers.cases import limit_cases
 from tests.unit.marathon.releases.agents import Program
-from tests.unit.marathon.releases.folders import Change, FolderRun, Member, generate_change
+from tests.unit.marathon.releases.folders import POLICY, Change, FolderRun, Member, generate_change
 
 SLOW, HANGS, CRASHES, CRASHES_LATE = Program.SLOW, Program.HANGS, Program.CRASHES, Program.CRASHES_LATE
 SITE = {"/web": Member("a", program=SLOW)}
@@ -110,6 +110,35 @@ def test_a_folder_is_undone(name, elect_at):
     run = FolderRun(replace(UNDONE[name], elect_at=elect_at)).play(250)
     run.check_end()
     assert set(run.list_versions().values()) == {"v0"}
+
+
+def begin_guarded_rollback():
+    """Return a run in which the slow /web is returning, while its newer version still serves the guarded path."""
+    run = FolderRun(MOVES["a guard outlasts the app behind it"][0])
+    run.play(until=lambda: run.marathon.apps["/web"].cmd.startswith("v0") and "/admin" not in run.marathon.apps)
+    run.wait(2)
+    assert [task.version[:2] for task in run.agents.list_tasks("/web") if task.listens] == ["v1"]
+    run.is_strict = False  # once the rollback is replaced, only the guard's route stays
+    return run
+
+
+def test_a_failed_fix_during_a_rollback_does_not_return_to_the_undone_version():
+    run = begin_guarded_rollback()
+    run.send({"/web": Member("a", program=HANGS)}, 2, POLICY, force=True)
+    run.wait(200)
+    run.check_end()
+
+
+def test_a_guard_stays_if_the_rollback_behind_it_is_stopped():
+    run = begin_guarded_rollback()
+    run.marathon.cancel(*run.marathon.list_deployment_ids("/web"), force=True)
+    run.wait(100)
+    assert "v1" in [task.version[:2] for task in run.agents.list_tasks("/web")]
+    assert run.answers["a/x"][-1].endswith(LOCKED)
+
+    run.send({"/web": Member("a")}, 0, POLICY)
+    run.wait(60)
+    assert run.answers["a/x"][-1] == "/web v0"
 
 
 def test_a_dependent_is_awaited_only_for_its_start_up_time():
