@@ -1,7 +1,7 @@
 """Explains a file that was given as the inventory, but has another format.
 
-The usual messages about syntax and unknown keys would not help with these mistakes: an inventory in Ansible's INI
-format, an unquoted range of hosts as in `agents: [web[1:3]]`, a plain list of hosts, and the definition of an app.
+The usual messages about syntax and unknown keys would not help with these mistakes: an inventory of Ansible, an
+unquoted range of hosts as in `agents: [web[1:3]]`, a plain list of hosts, and the definition of an app.
 """
 
 from __future__ import annotations
@@ -11,32 +11,25 @@ import shlex
 from pathlib import Path
 
 from mesosctl.errors import Severity
-from mesosctl.inventory.spec_lists import LISTS, suggest_entry
+from mesosctl.inventory import ansible_groups
+from mesosctl.inventory.spec_lists import LISTS
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.settings.host_range import NUMBER_RANGE
 from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
 from mesosctl.settings.reader import RawProblem
 from mesosctl.settings.yaml_parser import parse_yaml
 
-_SECTION = re.compile(r"\[([\w:.-]+)\]")
-_LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
-    "slave": "agents",
-    "worker": "agents",
-    "zk": "zookeepers",
-    "primar": "masters",
-    "leader": "masters",
-    "control": "masters",
-    "secondar": "agents",
-    "follower": "agents",
-}
-"""Maps a part of an Ansible group's name, such as `slave`, to the key of mesosctl's list, such as `agents`."""
 _DEFINITION_KEYS = {"id", "cmd", "container", "containers", "apps", "pods", "run"}
 """Keys of apps, pods, groups and jobs that an inventory never has."""
 _HOST = re.compile(r"\w[\w.@:-]*")
 
 
 def explain_other_file(root: Node, text: str, path: Path) -> RawProblem | None:
-    """Return one error that says what a YAML document is, if it is a definition or has one host on each line."""
+    """Return one error that says what a YAML document is, if it is Ansible's, a definition or a plain list of hosts."""
+    if groups := ansible_groups.read_yaml(root):
+        message = "this is an inventory of Ansible; mesosctl's inventory has lists of hosts"
+        return RawProblem(Severity.ERROR, root.mark, message, ansible_groups.suggest_lists(groups))
+
     first = root.items[0] if isinstance(root, Sequence) and root.items else root
     keys = set(first.entries) if isinstance(first, Mapping) else set()
     if keys & _DEFINITION_KEYS and keys.isdisjoint({"hosts", "slaves", *LISTS.values()}):
@@ -47,7 +40,7 @@ def explain_other_file(root: Node, text: str, path: Path) -> RawProblem | None:
     if isinstance(root, Scalar) and not root.null:
         hosts = [host for line in text.splitlines() if (host := line.partition("#")[0].strip())]
         if all(map(_HOST.fullmatch, hosts)):
-            key = _guess_list_key(path.name.lower()) or "agents"
+            key = ansible_groups.guess_list_key(path.name.lower()) or "agents"
             advice = f"an inventory with a line such as `{key}: {format_flow(hosts)}`"
             return RawProblem(Severity.ERROR, root.mark, "this is a plain list of hosts; mesosctl reads YAML", advice)
     return None
@@ -62,9 +55,10 @@ def explain_syntax_error(text: str, syntax_error: Mark, path: Path) -> RawProble
     # The lines that are neither blank nor comments, by their number.
     content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}
     first_number = min(content, default=None)
-    if first_number is not None and _SECTION.fullmatch(content[first_number]):
+    if first_number is not None and ansible_groups.SECTION.fullmatch(content[first_number]):
         message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
-        return RawProblem(Severity.ERROR, Mark(first_number, 1), message, _suggest_lists(list(content.values())))
+        advice = ansible_groups.suggest_lists(ansible_groups.read_ini(content.values()))
+        return RawProblem(Severity.ERROR, Mark(first_number, 1), message, advice)
 
     # Unlike an inventory, a file of definitions may have several documents.
     if lines.get(syntax_error.line, "").startswith("---"):
@@ -79,33 +73,3 @@ def explain_syntax_error(text: str, syntax_error: Mark, path: Path) -> RawProble
             place = Mark(syntax_error.line, word.start() + 1)
             return RawProblem(Severity.ERROR, place, message, suggestion=format_flow(word[0]))
     return None
-
-
-def _guess_list_key(name: str) -> str | None:
-    return next((key for word, key in _LIST_KEYS_BY_WORD.items() if word in name), None)
-
-
-def _suggest_lists(lines: list[str]) -> str:
-    """Return advice that rewrites the INI groups as mesosctl's lists.
-
-    A group's role is guessed from its name, and the advice lists the groups for which that fails. If it fails for all
-    of them, the advice shows an example.
-    """
-    lists: dict[str, list[str]] = {}
-    other_groups = []
-    key = None
-    for line in lines:
-        if section := _SECTION.fullmatch(line):
-            group = "" if ":" in section[1] else section[1].lower()  # [NAME:vars] and [NAME:children] list no hosts
-            key = _guess_list_key(group)
-            if group and not key:
-                other_groups.append(line)
-        elif key:
-            # A host's line is its name, followed by `variable=value` pairs.
-            variables = {"name": line.split()[0], **dict(re.findall(r"""(\w+)=["']?([^\s"']+)""", line))}
-            lists.setdefault(key, []).append(suggest_entry(variables))
-    lists = lists or {"masters": ["10.0.0.11"], "agents": ["10.0.0.21"]}
-    advice = "one line for each list: " + ", ".join(f"`{key}: {format_flow(hosts)}`" for key, hosts in lists.items())
-    if other_groups:
-        advice += f"; add the hosts of {', '.join(other_groups)} to the lists of their roles"
-    return advice

@@ -94,7 +94,8 @@ def format_entry(entry: HostEntry) -> str:
     name = f"{entry.name}=" if entry.name else ""
     user = f"{entry.user}@" if entry.user else ""
     ports = "".join(f":{port}" for port in (entry.port, *entry.peer_ports) if port)
-    address = bracket_ipv6(entry.address) if ports else entry.address
+    # The colon of a range such as `node[01:20]` does not make it an IPv6 address.
+    address = bracket_ipv6(entry.address) if ports and "[" not in entry.address else entry.address
     return f"{name}{entry.scheme}{user}{address}{ports}{entry.zk_path}"
 
 

@@ -265,13 +265,3 @@ def test_a_set_of_hosts_takes_ranges():
 def test_any_user_but_root_uses_sudo():
     hosts = cluster_of("masters: [root@m]\nslaves: [a]\nssh: {user: ubuntu}").hosts
     assert [(host.ssh.user, host.ssh.sudo) for host in hosts] == [("root", False), ("ubuntu", True)]
-
-
-def test_an_ini_file_of_ansible_is_shown_as_lists():
-    told = problems(
-        "# lab\n[mesos_masters]\nm1 ansible_host=10.0.0.1 ansible_user=ops ansible_password=hunter2\n"
-        "[slaves]\nnode[01:20]\n[slaves:vars]\nzone=a\n"
-    )
-    assert "an inventory of Ansible in the INI format" in told
-    assert '`masters: [m1=ops@10.0.0.1]`, `agents: ["node[01:20]"]`' in told
-    assert "hunter2" not in told
