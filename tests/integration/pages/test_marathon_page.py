@@ -62,6 +62,10 @@ def test_the_master_s_page_leads_to_it(page: Page, marathon: Marathon, programs:
     expect(page).to_have_url(f"http://127.0.0.1:{marathon.port}/ui/")
     expect(page.get_by_text("No applications yet.")).to_be_visible()
 
+    page.goto(f"http://127.0.0.1:{programs.master_port}/#/agents")
+    page.get_by_role("navigation", name="Pages").get_by_role("link", name="Marathon").click()
+    expect(page).to_have_url(f"http://127.0.0.1:{marathon.port}/ui/")
+
 
 def test_an_app_is_made_by_the_form_with_errors_at_their_fields(page: Page, marathon: Marathon) -> None:
     expect(page.get_by_text("No applications yet.")).to_be_visible()
@@ -108,6 +112,8 @@ def test_form_and_json_are_in_step(page: Page, marathon: Marathon) -> None:
     dialog(page).get_by_role("tab", name="JSON").click()
     text = dialog(page).get_by_role("textbox", name="Definition as JSON")
     expect(text).to_have_value(re.compile('"id": "/both"'))
+    text.fill("id: /both\ncmd: serve\n")
+    expect(dialog(page)).to_contain_text("run mesosctl app apply FILE")
     text.fill('{"id": "/both", ')
     expect(dialog(page)).to_contain_text("Invalid JSON.")
     expect(button(dialog(page), "Review")).to_be_disabled()

@@ -23,6 +23,24 @@ function agentState(agent) {
 let known = null;
 const cluster = () => (known ??= get("flags").then(({ flags }) => flags.cluster ?? "", () => { known = null; return ""; }));
 
+/** Returns the summary of the cluster's state, and updates the menu's links to Marathon, whose leader can change. */
+async function loadSummary() {
+  const summary = await get("state-summary");
+  const marathons = summary.frameworks.filter((each) => each.active && /^marathon/i.test(each.name) && isWebUrl(each.webui_url));
+  const links = marathons.map((each) => h("a", { href: each.webui_url, class: "marathon", rel: "noopener noreferrer", title: "Apps, jobs and their logs" }, each.name.replace(/^m/, "M")));
+
+  // A link that is replaced loses the keyboard's focus.
+  const menu = document.querySelector("header nav");
+  const shown = [...menu.querySelectorAll(".marathon")];
+  if (String(shown) !== String(links)) {
+    for (const link of shown) link.remove();
+    menu.append(...links);
+  }
+  return summary;
+}
+
+const isWebUrl = (url) => /^https?:\/\//.test(url ?? "");
+
 const ACTIVE = ["TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"];
 const active = (row) => ACTIVE.reduce((sum, name) => sum + (row[name] ?? 0), 0);
 
@@ -37,7 +55,7 @@ const allocation = (name, allocated, total, show) => [`${show(allocated)} `, h("
 const overview = {
   async load() {
     const [metrics, summary, title, version, tasks] = await Promise.all([
-      get("metrics/snapshot"), get("state-summary"), cluster(), get("version"), get("tasks", { limit: 30 }),
+      get("metrics/snapshot"), loadSummary(), cluster(), get("version"), get("tasks", { limit: 30 }),
     ]);
     delete metrics["master/uptime_secs"];
     const shown = Object.fromEntries(Object.entries(metrics).filter(([name]) => name.startsWith("master/")));
@@ -102,7 +120,7 @@ const useColumn = ([title, name, show]) => [title, (agent) => [
 
 const agents = {
   async load() {
-    const [{ slaves }, unreachable] = await Promise.all([get("state-summary"), get("page/agents/unreachable")]);
+    const [{ slaves }, unreachable] = await Promise.all([loadSummary(), get("page/agents/unreachable")]);
     return { slaves, unreachable };
   },
   draw: (app, data) => [
@@ -156,7 +174,7 @@ const agent = {
 
 const frameworks = {
   async load() {
-    const [summary, all] = await Promise.all([get("state-summary"), call("GET_FRAMEWORKS")]);
+    const [summary, all] = await Promise.all([loadSummary(), call("GET_FRAMEWORKS")]);
     return { active: summary.frameworks, completed: (all.completed_frameworks ?? []).map((each) => ({ ...each.framework_info, ended: each.unregistered_time, began: each.registered_time })) };
   },
   draw: (app, data) => [
@@ -181,11 +199,11 @@ const frameworks = {
 };
 
 /** A link to a framework's own page, if its address is one for browsers. */
-const page = (url) => (/^https?:\/\//.test(url ?? "") ? h("a", { href: url, rel: "noopener noreferrer" }, "Open") : "");
+const page = (url) => (isWebUrl(url) ? h("a", { href: url, rel: "noopener noreferrer" }, "Open") : "");
 
 const framework = {
   async load(app, id) {
-    const [found, summary] = await Promise.all([get("frameworks", { framework_id: id }), get("state-summary")]);
+    const [found, summary] = await Promise.all([get("frameworks", { framework_id: id }), loadSummary()]);
     const one = found.frameworks[0] ?? found.completed_frameworks[0];
     if (!one) throw new Error(`There is no framework ${id}.`);
     return { one, completed: !found.frameworks.length, names: names(summary) };
@@ -212,7 +230,7 @@ const tasks = {
   async load(app) {
     const first = Number(app.parameters.get("from") ?? 0);
     const search = app.parameters.get("tasks") ?? "";
-    const [found, summary] = await Promise.all([get("tasks", { limit: TASKS + 1, offset: first, search }), get("state-summary")]);
+    const [found, summary] = await Promise.all([get("tasks", { limit: TASKS + 1, offset: first, search }), loadSummary()]);
     return { first, search, tasks: found.tasks.slice(0, TASKS), more: found.tasks.length > TASKS, names: names(summary) };
   },
   draw(app, data) {
@@ -229,7 +247,7 @@ const tasks = {
 const offers = {
   seconds: 10,
   async load() {
-    const [found, summary] = await Promise.all([get("frameworks"), get("state-summary")]);
+    const [found, summary] = await Promise.all([get("frameworks"), loadSummary()]);
     return { offers: found.frameworks.flatMap((each) => each.offers.map((offer) => ({ ...offer, framework: each.name }))), names: names(summary) };
   },
   draw(app, data) {
@@ -285,7 +303,7 @@ const moment = (time) => new Date((time?.nanoseconds ?? 0) / 1e6).toLocaleString
 
 const maintenance = {
   async load() {
-    const [schedule, status, { slaves }] = await Promise.all([get("maintenance/schedule"), get("maintenance/status"), get("state-summary")]);
+    const [schedule, status, { slaves }] = await Promise.all([get("maintenance/schedule"), get("maintenance/status"), loadSummary()]);
     return { agents: slaves.filter((agent) => agent.drain_info || agent.deactivated), windows: schedule.windows ?? [], draining: status.draining_machines ?? [], down: status.down_machines ?? [] };
   },
   draw: (app, data) => [
@@ -334,4 +352,6 @@ app.site = `Mesos ${location.hostname}`;
 cluster().then((name) => {
   if (name) document.querySelector("#cluster").textContent = app.site = name;
 });
+// Some pages need no summary, but their menu does. The page itself reports a master that does not answer.
+loadSummary().catch(() => {});
 app.start();

@@ -39,6 +39,8 @@ const text = (definition) => JSON.stringify(definition, null, TAB.length);
 
 const askToCorrect = (count) => (count === 1 ? "Please correct the field below." : `Please correct ${count} fields below.`);
 
+const YAML_KEY = /^[ -]*\w+:(\s|$)/m;
+
 /** The parsed JSON as `value`, or the error as `wrong`. */
 function parsed(source) {
   try {
@@ -46,6 +48,10 @@ function parsed(source) {
     if (value === null || typeof value !== "object" || Array.isArray(value)) return { wrong: "A definition must be an object: { … }." };
     return { value };
   } catch (error) {
+    // Neither browsers nor the hosts have a parser for YAML.
+    if (YAML_KEY.test(source) && !/^\s*[{[]/.test(source)) {
+      return { wrong: "This editor accepts only JSON. To deploy YAML, save it in a file, and run `mesosctl app apply FILE`." };
+    }
     return { wrong: `Invalid JSON. ${error.message}` };
   }
 }
@@ -81,7 +87,7 @@ function editor(app, kind, shown, group, draft = null) {
 
   function typed() {
     const { value, wrong } = parsed(area.value);
-    unread.textContent = wrong ?? "";
+    unread.replaceChildren(...withCode(wrong ?? "").filter(Boolean));
     area.toggleAttribute("aria-invalid", Boolean(wrong));
     if (value) definition = value;
     opened?.check();
