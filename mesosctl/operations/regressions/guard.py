@@ -108,7 +108,11 @@ class Guard:
         baseline.apps = self._dependents.select_working()
 
     def _check_earlier_change(self, changes: ServiceChanges) -> bool:
-        """Return whether the earlier change has done harm. If not, its agents lose the right to restart in any case."""
+        """Return whether the earlier change has done harm.
+
+        If it has not, the agents that this run reconfigures are removed from the baseline's `unchecked_agents`. They
+        may then no longer restart after a fault.
+        """
         baseline, judge = self._baseline, self._judge
         if baseline.has_failed or judge.inherited_faults:
             return True
@@ -276,7 +280,7 @@ class Guard:
         unconfirmed = baseline.abilities - working - (set() if judge.is_master_silent else probed)
         postponed = {item: judge.observations[item].fault for item in unconfirmed & judge.observations.keys()}
         for problem, _ in messages.group_faults(postponed):
-            reason = "it, or a server that it needs, is stopped or may not have the new settings yet"
+            reason = "the service, or one that it needs, is waiting for a start or for new settings"
             self._context.events.warn(
                 f"warning: {problem}. A later `mesosctl bootstrap` will check this, because {reason}"
             )

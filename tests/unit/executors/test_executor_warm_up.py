@@ -1,4 +1,4 @@
-"""The executors that the fork server runs to make those that it forks faster."""
+"""Tests the fork server's warm-up runs, which make later executors start faster."""
 
 from __future__ import annotations
 

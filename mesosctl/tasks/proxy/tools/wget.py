@@ -93,7 +93,10 @@ def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, st
 
 
 def _parse_wgetrc(text: str) -> Iterator[Setting]:
-    """Yield the settings. Proxies win after mesosctl's block, and credentials always win over those in its URLs."""
+    """Yield the proxy settings in a wgetrc.
+
+    A proxy below mesosctl's block overrides ours. A user name or password overrides ours wherever it stands.
+    """
     credentials = {"proxyuser": "username", "proxypassword": "password", "proxypasswd": "password"}
     for key, match in _list_entries(text):
         follows_ours = match.start() >= find_end_of_our_block(text)
