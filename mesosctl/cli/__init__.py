@@ -117,10 +117,10 @@ module. A test checks that the copy matches the original.
 COMMANDS = {name: command for group in GROUPS.values() for name, command in group.items()}
 
 EVERYDAY_COMMANDS = {
+    "Get started": ("init", "dev"),
     "Set up a cluster": ("bootstrap", "proxy", "start-cluster"),
     "Run apps": ("app", "job", "secret"),
     "Check the cluster": ("status", "doctor", "plan", "verify"),
-    "Get started": ("init", "dev"),
 }
 """The commands that `--help` lists, under their headings. `--help-all` lists all commands, from `GROUPS`."""
 HELP_ALL_KEY = "mesosctl.lists_all"
@@ -135,6 +135,15 @@ HINTS = {
     "get": "app list shows the apps, nodes the agents, status the services",
     "install": "bootstrap installs and configures the hosts",
     "uninstall": "reset undoes everything on the hosts, app destroy removes an app",
+    **dict.fromkeys(("delete", "rm"), "app destroy removes an app, remove takes a host out of the cluster"),
+    **dict.fromkeys(("list", "ls", "ps"), "app list shows the apps, tasks their instances, nodes the agents"),
+    **dict.fromkeys(("describe", "inspect", "show"), "app show describes an app, status the cluster"),
+    "rollout": "app apply deploys a release, app history lists the releases, app rollback undoes one",
+    "run": "app run starts an app, job run runs a command once",
+    "scale": "app scale sets the number of an app's instances",
+    "top": "tasks shows the CPU and memory that the instances use, nodes those of the agents",
+    "update": "app update changes an app, upgrade the cluster's software, patch the hosts' operating system",
+    "secret get": "a stored value cannot be read; secret list shows the names",
     "dev start": "dev --detach starts a cluster in the background",
     "dev up": "dev --detach starts a cluster in the background",
     "start cluster": "did you mean start-cluster?",
@@ -144,6 +153,8 @@ HINTS = {
 
 DESTRUCTIVE_COMMANDS = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
 """The commands and subcommands that are never suggested as the correction of a typo."""
+READING_COMMANDS = ("list", "show", "status", "logs")
+"""The commands and subcommands that are suggested for any similar word, because they change nothing."""
 
 
 class LazyGroup(click.Group):
@@ -174,13 +185,10 @@ class LazyGroup(click.Group):
             if (typed := " ".join(words)) in HINTS and not ctx.resilient_parsing:
                 ctx.fail(f"there is no command {typed}: {HINTS[typed]}")
         if args and args[0] not in {*COMMANDS, *SYNONYMS} and not args[0].startswith("-"):
-            # Imported only here, so that `--help` and all valid commands start faster.
-            import difflib
+            from mesosctl.support.spelling import find_near_names
 
-            close_matches = difflib.get_close_matches(args[0], COMMANDS, n=1)
-            has_safe_match = close_matches and close_matches[0] not in DESTRUCTIVE_COMMANDS
-            hint = f"; did you mean {close_matches[0]}?" if has_safe_match else ""
-            ctx.fail(f"there is no command {args[0]}{hint}")
+            near = [name for name in find_near_names(args[0], COMMANDS) if _is_harmless_suggestion(args[0], name)]
+            ctx.fail(f"there is no command {args[0]}" + (f"; did you mean {near[0]}?" if near else ""))
 
         # Check the OS before the command is imported, because most commands import fcntl, which Windows lacks.
         if sys.platform == "win32":
@@ -313,7 +321,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         click.echo(wrap_message(printable(f"mesosctl: {error}"), err=True), err=True)
         sys.exit(error.exit_code)
     except click.UsageError as error:
-        _suggest_nothing_destructive(error)
+        _drop_harmful_suggestions(error)
         error.show()
         sys.exit(ExitCode.USAGE)
     except click.ClickException as error:
@@ -341,16 +349,24 @@ def _translate_help_and_version(arguments: list[str]) -> list[str]:
     return arguments
 
 
-def _suggest_nothing_destructive(error: click.UsageError) -> None:
-    """Remove destructive commands from the corrections that click suggests for an unknown subcommand.
+def _is_harmless_suggestion(typed: str, name: str) -> bool:
+    """Return whether the command or option `name` may be suggested to a user who typed an unknown word.
 
-    If the closest match is destructive, nothing is suggested at all.
+    A command that changes something is suggested only for a slip of the finger, and not for another word, as `set`
+    would be for `get`.
     """
+    from mesosctl.support.spelling import find_near_names
+
+    typed, word = typed.lstrip("-").lower(), name.lstrip("-")
+    is_slip = typed[:1] == word[:1] and bool(find_near_names(typed, [word], cutoff=0.75))
+    return name in READING_COMMANDS or (is_slip and name not in DESTRUCTIVE_COMMANDS)
+
+
+def _drop_harmful_suggestions(error: click.UsageError) -> None:
+    """Keep only the harmless ones of the corrections that click suggests for an unknown subcommand or option."""
+    typed = getattr(error, "command_name", None) or getattr(error, "option_name", "")
     suggestions = getattr(error, "possibilities", None) or []
-    if suggestions and suggestions[0] in DESTRUCTIVE_COMMANDS:
-        suggestions.clear()
-    else:
-        suggestions[:] = [name for name in suggestions if name not in DESTRUCTIVE_COMMANDS]
+    suggestions[:] = [name for name in suggestions if _is_harmless_suggestion(typed, name)]
 
 
 def _save_traceback(error: Exception) -> str:

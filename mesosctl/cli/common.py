@@ -257,6 +257,19 @@ def complete_service(ctx: click.Context, param: click.Parameter, incomplete: str
     return [component.service for component in COMPONENTS if component.service.startswith(incomplete)]
 
 
+def _check_service(ctx: click.Context, param: click.Parameter, name: str) -> str:
+    """Refuse an unknown service before the inventory is looked for, because the user may have meant an app."""
+    from mesosctl.inspection.logs import find_component
+
+    if not ctx.resilient_parsing:
+        find_component(name, app_command=str(ctx.command.name))
+    return name
+
+
+service_argument = click.argument("service", callback=_check_service, shell_complete=complete_service)
+"""The argument SERVICE, for a command that has a namesake among the commands of `mesosctl app`."""
+
+
 def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
     """Return the shell completions for --limit: the inventory's hosts, the roles, and optionally the stages.
 

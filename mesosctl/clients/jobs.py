@@ -17,6 +17,7 @@ from mesosctl.clients.answers import decode_answer
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import Json, MarathonClient
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
+from mesosctl.support.spelling import find_near_names
 
 Answer = TypeVar("Answer")
 
@@ -156,9 +157,7 @@ def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
 
 def _suggest_job(id: str, known: list[str]) -> str:
     """Return a hint for an unknown job id. The hint suggests similar ids from `known`, if there are any."""
-    import difflib
-
-    similar = [job for job in known if job.endswith(f".{id}")] or difflib.get_close_matches(id, known, n=1)
+    similar = [job for job in known if job.endswith(f".{id}")] or find_near_names(id, known)
     return f"did you mean {' or '.join(similar)}?" if similar else "see: mesosctl job list"
 
 

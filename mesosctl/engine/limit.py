@@ -10,13 +10,13 @@ selects the hosts that match `m*` and are agents.
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 
 from mesosctl.errors import UsageError
 from mesosctl.model import LISTED_ROLES, DeclaredCluster, Host, Role
 from mesosctl.support.frozen import frozen
+from mesosctl.support.spelling import find_near_names
 
 STAGE_PREFIX = "stage:"
 _ROLES = {"slave": Role.AGENT, **{role.value: role for role in LISTED_ROLES}}
@@ -66,7 +66,7 @@ def parse(option_values: Iterable[str], cluster: DeclaredCluster, stages: Sequen
 def _make_unknown_name_error(name: str, cluster: DeclaredCluster, stages: Sequence[str]) -> UsageError:
     known = [*(host.name for host in cluster.hosts), *_ROLES]
     known += [f"{STAGE_PREFIX}{stage}" if stage in known else stage for stage in stages]
-    near = difflib.get_close_matches(name, known, n=1)
+    near = find_near_names(name, known)
     hint = f"did you mean {near[0]}? " if near else ""
     kinds = "host, role or stage" if stages else "host or role"
     return UsageError(f"--limit: {name} is not a known {kinds}", fix=f"{hint}Known: {', '.join(known)}")

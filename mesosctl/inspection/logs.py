@@ -59,17 +59,19 @@ class LogLine:
     """Whether the line has no timestamp of its own, and so continues the previous line."""
 
 
-def find_component(name: str) -> Component:
+def find_component(name: str, *, app_command: str = "logs") -> Component:
     """Return the component (ZooKeeper, Marathon and so on) that has `name` as its service name or role.
 
-    A plural such as `masters` is accepted too. Raises UsageError if there is no such component.
+    A plural such as `masters` is accepted too. Raises UsageError if there is no such component. That error
+    suggests `mesosctl app APP_COMMAND`.
     """
     spellings = (name, name.removesuffix("s"))
     for component in COMPONENTS:
         if component.service in spellings or component.role in spellings:
             return component
     known = ", ".join(component.service for component in COMPONENTS)
-    raise UsageError(f"there is no service {name}", fix=f"known: {known}. For an app, run: mesosctl app logs {name}")
+    fix = f"known: {known}. For an app, run: mesosctl app {app_command} {name}"
+    raise UsageError(f"there is no service {name}", fix=fix)
 
 
 def parse_since(text: str) -> Since:

@@ -20,7 +20,14 @@ from mesosctl.apps.definitions import ambiguities
 from mesosctl.apps.definitions.field_types import FieldPath
 from mesosctl.apps.definitions.json_tree import explain_json_error, parse_json
 from mesosctl.apps.definitions.report import FileReport
-from mesosctl.apps.definitions.variables import NO_VARIABLES, PLACEHOLDER_START, Variables, check_key, fill_in
+from mesosctl.apps.definitions.variables import (
+    NO_VARIABLES,
+    PLACEHOLDER_START,
+    Variables,
+    check_key,
+    check_shell_variable,
+    fill_in,
+)
 from mesosctl.apps.definitions.yaml_tree import TAG_PREFIX, parse_yaml_documents
 from mesosctl.errors import UsageError
 from mesosctl.settings.nodes import Mapping, Node, Scalar, Sequence
@@ -116,6 +123,8 @@ class _Converter:
             ambiguities.check_empty_value(scalar, path, self._report, is_text=as_text)
         if PLACEHOLDER_START in scalar.text:
             return fill_in(scalar, path, self._variables, self._report)
+        if path[-1:] == ("id",):
+            check_shell_variable(scalar, self._report)
 
         kind = _resolve_type(scalar)
         if kind == "null":

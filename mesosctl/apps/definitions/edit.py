@@ -61,11 +61,7 @@ def collect_changed_fields(app: Json, from_file: Definition | None, words: Seque
     paths = []
     for word in words:
         key, value = _parse_assignment(word) or ("", None)
-        path = _split_key(key)
-        is_pod = "containers" in app
-        if is_pod and path[0] in _POD_PATHS:
-            path = [*_POD_PATHS[path[0]], *path[1:]]
-
+        path = _resolve_path(app, key)
         top_field = path[0]
         if top_field in ADDED_FIELDS:
             raise UsageError(f"{top_field} cannot be changed")
@@ -79,6 +75,25 @@ def collect_changed_fields(app: Json, from_file: Definition | None, words: Seque
         if field in _VARIABLE_FIELDS and names:
             _resolve_dotted_reference(changes[field], names[0], app.get(field) or {}, {**app, **changes}.get("secrets"))
     return changes
+
+
+def expand_assignment(app: Json, word: str) -> Json:
+    """Return a definition with only the field that an assignment sets or removes, so that its names can be checked.
+
+    For example, `healthChecks.1.path=/up` gives `{"healthChecks": [{}, {"path": "/up"}]}`.
+    """
+    key, text = _parse_assignment(word) or ("", None)
+    top_field, *parts = path = _resolve_path(app, key)
+    value = _parse_value(path, text)
+    for part in reversed(parts):
+        value = [*[{}] * int(part), value] if re.fullmatch("[0-9]{1,3}", part) else {part: value}
+    return {top_field: value}
+
+
+def _resolve_path(app: Json, key: str) -> list[str]:
+    """Return the path that an assignment's key refers to. A pod accepts some keys of an app for its own fields."""
+    top_field, *parts = _split_key(key)
+    return [*_POD_PATHS.get(top_field, [top_field]), *parts] if "containers" in app else [top_field, *parts]
 
 
 def _resolve_dotted_reference(variables: Json | None, name: str, stored: Json, secrets: object) -> None:

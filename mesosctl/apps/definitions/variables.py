@@ -86,6 +86,13 @@ def check_key(key: Scalar, variables: Variables, report: FileReport) -> None:
             report.warn(key.mark, message)
 
 
+def check_shell_variable(scalar: Scalar, report: FileReport) -> None:
+    """Warn of `${NAME}` in a value that no shell will ever expand, such as an id."""
+    if variable := re.search(rf"\$\{{({_NAME})\}}", scalar.text):
+        name = variable[1]
+        report.warn(scalar.mark, f"{variable[0]} is not filled in; write ${{var.{name}}}, and pass --var {name}=VALUE")
+
+
 def _convert(text: str, field_types: frozenset[type]) -> str | float | bool:
     """Return the text as a value of one of these types. Raises ValueError with a description of what is expected."""
     if field_types & {int, float} and _NUMBER.fullmatch(text) and math.isfinite(float(text)):

@@ -264,16 +264,20 @@ class ClusterConnection(ClusterApis):
 
         return endpoint(self.cluster.host(name).address, int(port))
 
-    def refuse_images_without_docker(self, apps: Iterable[Mapping[str, Any]]) -> None:
-        """Raise RefusedError if an app needs Docker, and the selected cluster is a `mesosctl dev` without Docker."""
+    def find_docker_refusal(self, apps: Iterable[Mapping[str, Any]]) -> RefusedError | None:
+        """Return an error if an app needs Docker, and the selected cluster is a `mesosctl dev` without Docker.
+
+        Use it as a plan's last `refusal`, so that definitions can be checked on a machine that cannot run them.
+        """
         for app in apps:
             container = app.get("container")
             needs_docker = isinstance(container, dict) and container.get("docker")
             if needs_docker and self.dev_cluster and not self.dev_cluster.has_docker:
-                raise RefusedError(
+                return RefusedError(
                     f"{app['id']} needs Docker, which was not available when `mesosctl dev` started",
                     fix="check that `docker ps` works for this user, then start `mesosctl dev` again",
                 )
+        return None
 
     def open_logs(self, agent_user: str | None = None) -> TaskLogs:
         """Return a reader for the output of tasks. `agent_user` is the login given with `--agent-user`."""

@@ -13,6 +13,7 @@ from mesosctl.clients.answers import AppOrPod
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
+from mesosctl.support.spelling import find_near_names
 
 __all__ = ["absolute", "find_app_or_pod", "suggest_ids_if_not_found"]
 _MAX_SUGGESTED = 5
@@ -54,9 +55,6 @@ def _make_suggestion(id: str, ids: Sequence[str]) -> str:
 
     If the id is a group, the advice lists the group's members. Otherwise it lists similar ids.
     """
-    # Imported only here, so that commands start faster in the usual case that the app exists.
-    import difflib
-
     if members := [other for other in ids if other.startswith(f"{id}/")]:
         more = f" and {len(members) - _MAX_SUGGESTED} more" if len(members) > _MAX_SUGGESTED else ""
         return f"{id} is a group, which contains {', '.join(members[:_MAX_SUGGESTED])}{more}"
@@ -64,7 +62,7 @@ def _make_suggestion(id: str, ids: Sequence[str]) -> str:
     # Prefer ids whose last part is the same or similar, since the user may only have left out the group.
     names = {posixpath.basename(other) for other in ids}
     name = posixpath.basename(id)
-    near_names = [name] if name in names else difflib.get_close_matches(name, names, n=1, cutoff=0.7)
+    near_names = [name] if name in names else find_near_names(name, names, cutoff=0.7)
     near = [other for other in ids if posixpath.basename(other) in near_names]
-    near = near or difflib.get_close_matches(id, ids, n=1, cutoff=0.8)
+    near = near or find_near_names(id, ids, cutoff=0.8)
     return f"did you mean {' or '.join(near[:_MAX_SUGGESTED])}?" if near else ""

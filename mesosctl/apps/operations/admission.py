@@ -92,6 +92,18 @@ def _suggest_jobs_for_scheduled_apps(verdict: Verdict, change: Change) -> Verdic
     return msgspec.structs.replace(verdict, mistakes=tuple(mistakes))
 
 
+def add_mistakes(verdict: Verdict, mistakes: Sequence[Finding]) -> Verdict:
+    """Return the verdict with these mistakes, in place of its own mistakes and warnings about the same fields."""
+    fields = {(mistake.id, mistake.field) for mistake in mistakes}
+
+    def select_others(findings: Sequence[Finding]) -> tuple[Finding, ...]:
+        return tuple(finding for finding in findings if (finding.id, finding.field) not in fields)
+
+    return msgspec.structs.replace(
+        verdict, mistakes=(*mistakes, *select_others(verdict.mistakes)), warnings=select_others(verdict.warnings)
+    )
+
+
 def list_known_unserved(verdict: Verdict) -> frozenset[str]:
     """Return the ids of the apps whose labels ask for something, such as a URL, that the cluster will not serve.
 

@@ -71,6 +71,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
     pruned_groups: Sequence[str] = ()
     """The values of `--group`. If there are no values, `--prune` applies to the groups that the files define."""
     force: bool = False
+    confirms_force: bool = False
+    """Whether the user is asked before `force` replaces a deployment in progress."""
     accepted: Sequence[str] = ()
     """The values of `--accept`.
 
@@ -118,7 +120,14 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             jobs = self._make_jobs_operation().plan(connection)
             plan = replace(plan, jobs=jobs, pending=plan.pending or jobs.pending, refusal=jobs.refusal)
 
-        return plan if plan.refusal else self._plan_pruning(plan, connection)
+        if refusal := plan.refusal or connection.find_docker_refusal(change.after for change in plan.released):
+            return replace(plan, refusal=refusal)
+
+        plan = self._plan_pruning(plan, connection)
+        if self.confirms_force and plan.replaced:
+            action = plan.question.removesuffix("?") or "Apply this"
+            return replace(plan, question=f"{action}, and replace the deployment in progress?")
+        return plan
 
     def apply(self, plan: ApplyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the release, store the jobs, and then destroy what is pruned."""

@@ -92,10 +92,9 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
     def plan(self, connection: ClusterConnection) -> JobRunPlan:
         jobs = JobClient(connection.marathon)
         if isinstance(self.job, str):
-            # Refuse a job with a Docker image if this is a `mesosctl dev` cluster without Docker. The check expects app
-            # definitions, so the job's `run` section is passed in place of an app's `container`.
-            connection.refuse_images_without_docker([{"id": self.job, "container": jobs.job(self.job).run}])
-            return JobRunPlan(id=self.job, title=self.job)
+            # The check for Docker expects apps, so the job's `run` section is passed in place of an app's `container`.
+            refusal = connection.find_docker_refusal([{"id": self.job, "container": jobs.job(self.job).run}])
+            return JobRunPlan(id=self.job, title=self.job, refusal=refusal)
 
         task, own_groups = self.job, jobs.deploy_groups()
         app = _fetch_app(connection, task.app) if task.app else None
@@ -103,7 +102,6 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             _require_right_to_deploy(connection, app)
         job = define_job_for_app(task, app, own_groups) if app else define_one_off_job(task, own_groups)
 
-        connection.refuse_images_without_docker([{"id": job["id"], "container": job["run"]}])
         # A dry run, which raises an error if Marathon would refuse the job.
         jobs.preview_put(job, exists=False)
         return JobRunPlan(
@@ -112,6 +110,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             temporary=self._add_time_limit(jobs, job),
             app=app.id if app else None,
             omitted_volumes=tuple(list_omitted_volumes(app)) if app else (),
+            refusal=connection.find_docker_refusal([{"id": job["id"], "container": job["run"]}]),
         )
 
     def apply(self, plan: JobRunPlan, connection: ClusterConnection, emit: Callable[[RunEvent], None]) -> RunStatus:

@@ -70,11 +70,6 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     def plan(self, connection: ClusterConnection) -> JobsPlan:
         """Have Marathon check the definitions, and compare them with the stored jobs."""
         jobs = JobClient(connection.marathon)
-        # Refuse a job with a Docker image if this is a `mesosctl dev` cluster without Docker. The check expects app
-        # definitions, so each job's `run` section is passed in place of an app's `container`.
-        connection.refuse_images_without_docker(
-            {"id": job.id, "container": job.body["run"]} for job in self.definitions
-        )
         # "schedules" asks Marathon to embed each job's schedules in the response.
         stored = {job.id: job for job in jobs.jobs("schedules")}
 
@@ -83,9 +78,12 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         verdict = _downgrade_mistakes_of_unchanged_jobs(verdict, changes)
 
         sources = {job.id: job.source for job in self.definitions}
+        refusal = admission.make_refusal_error(verdict, self.accepted, sources, command=self.command)
+        # The check for Docker expects apps, so each job's `run` section is passed in place of an app's `container`.
+        as_apps = ({"id": job.id, "container": job.body["run"]} for job in self.definitions)
         return JobsPlan(
             pending=any(change.kind != "none" for change in changes),
-            refusal=admission.make_refusal_error(verdict, self.accepted, sources, command=self.command),
+            refusal=refusal or connection.find_docker_refusal(as_apps),
             verdict=verdict,
             accepted=self.accepted,
             changes=changes,

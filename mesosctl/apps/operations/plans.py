@@ -6,7 +6,7 @@ dry run of the change.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import field, replace
 from enum import StrEnum
 from typing import TypeVar
@@ -20,7 +20,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import Locked
 from mesosctl.clients.trash import Holdings
-from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
+from mesosctl.shared.marathon_model.answers.verdict import Change, Finding, Verdict
 from mesosctl.support.frozen import frozen
 
 
@@ -129,14 +129,16 @@ def add_verdict(
     command: str,
     accepted: Collection[str] = (),
     sources: Mapping[str, str] | None = None,
+    mistakes: Sequence[Finding] = (),
 ) -> AnyPlan:
     """Ask Marathon for a dry run of `change`, and return the plan with the resulting verdict.
 
     If the verdict forbids the change, the plan's `refusal` is set to the error that will stop the command. The other
     arguments shape that error. `command` is the user's command, and `accepted` has the codes given with `--accept`.
-    `sources` maps the id of each app or pod to the file with its definition.
+    `sources` maps the id of each app or pod to the file with its definition. `mistakes` are those that the caller has
+    found itself.
     """
-    verdict = admission.fetch_verdict(connection, change)
+    verdict = admission.add_mistakes(admission.fetch_verdict(connection, change), mistakes)
     refusal = plan.refusal or admission.make_refusal_error(verdict, accepted, sources, command=command)
     if isinstance(refusal, Locked):
         blocking = {id for finding in verdict.refusals for id in finding.deployments}

@@ -179,7 +179,6 @@ def complete_plan(
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
 
-    connection.refuse_images_without_docker(change.after for change in plan.released)
     dependencies = {id: read_group_dependencies(group) for id, group in tree.present.items() if group.is_group}
     dependencies |= {group.id: group.after for group in plan.groups}
 

@@ -149,7 +149,8 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         # The dry run did not cover the definitions that already exist and match. Check those locally, and add a warning
         # for each field that Marathon ignores.
         matching = [change.after for change in plan.select_changes(ChangeKind.NONE)]
-        return replace(plan, verdict=add_lost_field_warnings(matching, plan.verdict))
+        refusal = plan.refusal or connection.find_docker_refusal(change.after for change in created)
+        return replace(plan, verdict=add_lost_field_warnings(matching, plan.verdict), refusal=refusal)
 
     def apply(self, plan: ReleasePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the new apps and pods, and then also wait for the apps and pods that already existed."""

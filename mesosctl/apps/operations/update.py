@@ -9,7 +9,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from mesosctl.apps.definitions.edit import collect_changed_fields, is_assignment, merge_changes, read_app_file
+from mesosctl.apps.definitions.edit import (
+    collect_changed_fields,
+    expand_assignment,
+    is_assignment,
+    merge_changes,
+    read_app_file,
+)
 from mesosctl.apps.definitions.variables import Variables
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.deployments import describe_setback
@@ -29,6 +35,8 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.answers.verdict import Finding
+from mesosctl.shared.marathon_model.mistakes.fields import check_argument_names
 from mesosctl.support.frozen import frozen
 
 
@@ -65,7 +73,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         file = self._get_file_argument()
         present = find_app_or_pod(connection, self.name).spec
         from_file = read_app_file(file, present["id"], self.file_variables) if file else None
-        desired = collect_changed_fields(present, from_file, list(filter(is_assignment, self.arguments)))
+        assignments = list(filter(is_assignment, self.arguments))
+        desired = collect_changed_fields(present, from_file, assignments)
         # Pods and apps keep their instance count in different fields, and `stated_instances` recognizes a pod by the
         # key `containers`. `desired` has only the changed fields, so add that key for a pod.
         desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
@@ -89,10 +98,17 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
 
         request = make_change([desired], force=self.force, partial=not whole)
         sources = {change.id: file} if file else {}
-        plan = add_verdict(plan, connection, request, command="app update", accepted=self.accepted, sources=sources)
-        plan = replace(plan, warnings=(*warnings, *plan.warnings))
-        connection.refuse_images_without_docker([desired])
-        return plan
+        plan = add_verdict(
+            plan,
+            connection,
+            request,
+            command="app update",
+            accepted=self.accepted,
+            sources=sources,
+            mistakes=_find_unknown_names(present, assignments),
+        )
+        refusal = plan.refusal or connection.find_docker_refusal([desired])
+        return replace(plan, warnings=(*warnings, *plan.warnings), refusal=refusal)
 
     def apply(self, plan: UpdatePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Send the change, and wait until the app or pod works. If it fails, roll it back if `rolls_back` is set."""
@@ -143,6 +159,15 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         if self.replaces_definition and not files:
             raise UsageError("--replace needs a file")
         return files[0] if files else None
+
+
+def _find_unknown_names(present: Spec, assignments: Sequence[str]) -> list[Finding]:
+    """Return a mistake for each name in the assignments that is not a field. Marathon would ignore such a name."""
+    return [
+        notice.to_finding(present["id"])
+        for word in assignments
+        for notice in check_argument_names("pod" if specs.is_pod(present) else "app", expand_assignment(present, word))
+    ]
 
 
 def _plan_release(

@@ -15,7 +15,7 @@ from mesosctl.apps.operations.jobs import JobApplied
 from mesosctl.apps.operations.plans import ChangeKind, SpecChange
 from mesosctl.apps.operations.release_plan import GroupChange
 from mesosctl.apps.operations.tracking import WaitOptions
-from mesosctl.cli.app.options import CommandWithFiles, force_option, release_options, rollback_option
+from mesosctl.cli.app.options import F_BEFORE_FILE_KEY, CommandWithFiles, force_option, release_options, rollback_option
 from mesosctl.cli.common import var_option, yes_option
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
@@ -23,6 +23,7 @@ from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView, GroupJobsReport
 from mesosctl.cli.output.verdict import accept_mistake_option, build_findings_document
 from mesosctl.cli.perform import perform_on_marathon
+from mesosctl.cli.questions import is_attended
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 
@@ -77,6 +78,8 @@ def apply(
     If the new instances keep crashing, stay unhealthy, fit on no host or cannot be reached through the ingress, the
     command stops early, prints the reason and rolls back. A rollback never gives up a persistent volume.
 
+    `-f` means --force. In a terminal, `-f FILE` asks before it replaces a deployment in progress.
+
     \b
     Examples:
       mesosctl app apply web.yaml
@@ -93,6 +96,8 @@ def apply(
         prunes_jobs=with_jobs,
         pruned_groups=groups,
         force=force,
+        # Scripts rely on `-f FILE` to force without a question.
+        confirms_force=click.get_current_context().meta.get(F_BEFORE_FILE_KEY, False) and is_attended(),
         accepted=accepted,
     )
     return perform_on_marathon(operation, ApplyView(quiet=quiet), connection, dry_run=dry_run, yes=yes, quiet=quiet)

@@ -187,6 +187,7 @@ def update(
 
     Give the new values as KEY=VALUE, or in a FILE. KEY is the path of a field, with dots between its parts. VALUE is
     read as JSON if it is valid JSON, and otherwise as text. To remove a field, write its KEY followed by a minus sign.
+    A KEY that is not a field is refused.
 
     The value of a variable or a label is always text, except for a reference to a secret: env.NAME.secret=KEY or
     'env.NAME={"secret":"KEY"}'.

@@ -22,6 +22,8 @@ from mesosctl.cli.screen import echo
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 _DEFAULTS = WaitOptions()
+F_BEFORE_FILE_KEY = "mesosctl.f_before_file"
+"""The key in click's `meta` that is set if the user has typed `-f FILE`, and so may not have meant --force."""
 
 
 class _ForceOption(click.Option):
@@ -38,6 +40,7 @@ class CommandWithFiles(click.Command):
         words_after_flag = {word for flag, word in pairwise(args) if flag == "-f"}
         remaining = super().parse_args(ctx, args)
         if not ctx.resilient_parsing and ctx.params["force"] and words_after_flag.intersection(ctx.params["files"]):
+            ctx.meta[F_BEFORE_FILE_KEY] = "--force" not in args
             echo("note: -f means --force, which replaces a deployment in progress; a file needs no option", err=True)
         return remaining
 

@@ -30,11 +30,11 @@ import click
 
 from mesosctl.cli.common import (
     RunOptions,
-    complete_service,
     dry_run_option,
     inventory_only_option,
     inventory_option,
     run_options,
+    service_argument,
 )
 from mesosctl.cli.output.failures import format_failures
 from mesosctl.cli.output.run_log import log_line
@@ -46,15 +46,33 @@ from mesosctl.inspection import logs as log
 from mesosctl.inspection.logs import LogLine
 from mesosctl.model.report import Report
 from mesosctl.operations.hosts.exec import EXIT_STATUS, ExecResult, execute
-from mesosctl.support.text import host_list
+from mesosctl.support.text import host_list, printable_line
 
 HOST_COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
 _HOST_LIST_WIDTH = 60
 _TIMESTAMP_WIDTH = len("2025-01-31 18:00:00.000 ")
 
 
+class _HostCommand(click.Command):
+    """Points to `app exec` if a word stands before `--`, as the name of a pod does for kubectl."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        words_after_dashes = len(args) - args.index("--") - 1 if "--" in args else len(args)
+        remaining = super().parse_args(ctx, args)
+        if not ctx.resilient_parsing and len(ctx.params["command"]) > words_after_dashes:
+            word = shlex.quote(ctx.params["command"][0])
+            echo(
+                f"note: exec runs as root on the hosts, and {word} is the first word of its command. "
+                f"For an app, run: mesosctl app exec {word} -- COMMAND",
+                escape=True,
+                err=True,
+            )
+        return remaining
+
+
 @click.command(
     "exec",
+    cls=_HostCommand,
     short_help="Run a command as root on all hosts, or on some.",
     context_settings={"allow_interspersed_args": False},
 )
@@ -80,7 +98,7 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
     session = Session(inventory, options, uses_proxy=False)
     if dry_run:
         hosts = host_list((host.name for host in session.limit.hosts), _HOST_LIST_WIDTH)
-        return show_would_change(f"run the command as root on {hosts}", options.output)
+        return show_would_change(f"run as root on {hosts}: {printable_line(command_line)}", options.output)
 
     output_lock = threading.Lock()
     prefixes = _make_host_prefixes(session)
@@ -149,15 +167,8 @@ def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
             echo(line)
 
 
-def _check_service(ctx: click.Context, param: click.Parameter, name: str) -> str:
-    """Refuse an unknown service before the inventory is looked for, because the user may have meant `app logs`."""
-    if not ctx.resilient_parsing:
-        log.find_component(name)
-    return name
-
-
 @click.command(short_help="Show the logs of a cluster service from all its hosts.")
-@click.argument("service", callback=_check_service, shell_complete=complete_service)
+@service_argument
 @inventory_option
 @click.option(
     "-n",

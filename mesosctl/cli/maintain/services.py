@@ -15,12 +15,12 @@ from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import (
     RunOptions,
     change_options,
-    complete_service,
     dry_run_option,
     ignored_yes_option,
     inventory_only_option,
     inventory_option,
     run_options,
+    service_argument,
     yes_option,
 )
 from mesosctl.cli.output import status_table
@@ -137,7 +137,7 @@ class StopView(ReportView[StopPlan, Outcome]):
 
 
 @click.command(short_help="Restart a cluster service on its hosts, without an outage.")
-@click.argument("service", shell_complete=complete_service)
+@service_argument
 @inventory_only_option
 @change_options
 @run_options

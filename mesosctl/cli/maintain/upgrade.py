@@ -5,6 +5,7 @@ The work is done in `operations/upgrade/`.
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import click
@@ -142,6 +143,8 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
     Example:
       mesosctl rollback --dry-run
     """
+    if not inventory.suffix and not os.path.exists(inventory):
+        echo(f"note: to roll back an app, run: mesosctl app rollback {inventory}", escape=True, err=True)
     session = Session(inventory, options)
     return session.perform(Rollback(), RollbackView(session, diff=diff), yes=yes, dry_run=dry_run)
 

@@ -86,9 +86,9 @@ IDS = (
         IdKind.MISTAKE,
         "unknown-reference",
         meaning="The definition refers to something that does not exist: a misspelt app in `dependencies`, or a "
-        "variable such as `$PORT1` or `${NAME}`.",
-        advice="Correct the name, or define the port or variable. Unlike Compose, Marathon does not substitute "
-        "variables in `env` or in the name of an image, so write the values there.",
+        "variable such as `$PORT1` or `${NAME}`, or a path in `fetch` that begins with `./` or `~/`.",
+        advice="Correct the name or path, or define the port or variable. Unlike Compose, Marathon does not substitute "
+        "variables in `env` or in the name of an image. Write the value, or `${var.NAME}` and pass `--var`.",
     ),
     declare(
         IdKind.MISTAKE,

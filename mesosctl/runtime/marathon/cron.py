@@ -116,8 +116,16 @@ def _suggest_zone(zone: str) -> str:
             return f"use a name such as Europe/Berlin, or {fixed_zone} for this fixed offset (its sign is reversed)"
 
     by_lower_case = {name.lower(): name for name in _load_zone_names()}
-    if close_matches := difflib.get_close_matches(zone[:100].lower(), by_lower_case, n=1, cutoff=0.85):
-        return f"did you mean {by_lower_case[close_matches[0]]}?"
+    typed = zone[:100].lower()
+    if typed in by_lower_case:
+        return f"did you mean {by_lower_case[typed]}?"
+
+    # Only a misspelt city is corrected. A similar abbreviation or offset, such as EST for CEST, is hours away, and so
+    # may be another city of the same region.
+    cities = [name for name in by_lower_case if "/" in name and not name.startswith("etc/")]
+    for name in difflib.get_close_matches(typed, cities, n=1, cutoff=0.85):
+        if difflib.SequenceMatcher(None, typed.rpartition("/")[2], name.rpartition("/")[2]).ratio() >= 0.8:
+            return f"did you mean {by_lower_case[name]}?"
     return "use a name such as Europe/Berlin or UTC"
 
 

@@ -71,7 +71,7 @@ class TestHelp:
         screen = run("--help", COLUMNS="80").stdout
         assert len(screen.splitlines()) <= 40
         assert "`mesosctl --help-all` lists all" in screen
-        assert self.listed("--help")[:3] == ["bootstrap", "proxy", "start-cluster"]
+        assert self.listed("--help")[:5] == ["init", "dev", "bootstrap", "proxy", "start-cluster"]
 
     @pytest.mark.parametrize("arguments", [["--help-all"], ["help", "--all"]])
     def test_all_commands_can_be_listed(self, arguments: list[str]) -> None:

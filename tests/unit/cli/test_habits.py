@@ -1,5 +1,6 @@
 """What people type because another tool has taught them to."""
 
+import sys
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ from click.shell_completion import ShellComplete
 from mesosctl.cli import root
 from mesosctl.cli.app.apply import apply
 from mesosctl.errors import ExitCode
+from mesosctl.support.spelling import find_near_names
 from tests.unit.cli.command_line import INVENTORY, run
 
 
@@ -24,6 +26,25 @@ def test_f_forces_and_is_explained_before_a_file(line, notes, capsys):
     assert apply.make_context("apply", line.split()).params["force"]
     printed = capsys.readouterr()
     assert (printed.out, printed.err.count("-f means --force")) == ("", notes)
+
+
+@pytest.mark.parametrize(
+    ("line", "is_attended", "asks"),
+    [
+        ("-f a.yaml", True, True),
+        ("-f a.yaml", False, False),
+        ("a.yaml -f", True, False),
+        ("--force a.yaml", True, False),
+    ],
+)
+def test_only_f_before_a_file_in_a_terminal_needs_a_confirmation(line, is_attended, asks, monkeypatch):
+    Path("a.yaml").write_text("{id: web, cmd: serve}")
+    operations = []
+    module = sys.modules[apply.callback.__module__]
+    monkeypatch.setattr(module, "is_attended", lambda: is_attended)
+    monkeypatch.setattr(module, "perform_on_marathon", lambda operation, *_, **__: operations.append(operation))
+    run("app", "apply", "-m", "http://127.0.0.1:1", *line.split())
+    assert [(operation.force, operation.confirms_force) for operation in operations] == [(True, asks)]
 
 
 def test_f_is_explained_once_and_left_out_of_the_help():
@@ -91,6 +112,69 @@ def test_a_likely_word_leads_to_the_command(line, hint):
     done = run(*line.split())
     assert done.returncode == ExitCode.USAGE
     assert hint in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("line", "hint"),
+    [
+        ("scale web 3", "app scale"),
+        ("ps", "app list"),
+        ("describe web", "app show"),
+        ("delete web", "app destroy"),
+        ("rollout undo web", "app rollback"),
+        ("top", "tasks shows"),
+        ("secret get shop/db", "cannot be read"),
+        ("restart web", "mesosctl app restart web"),
+        ("logs web", "mesosctl app logs web"),
+        ("rollback web", "mesosctl app rollback web"),
+        ("exec -it web -- sh", "mesosctl app exec web -- COMMAND"),
+    ],
+)
+def test_a_habit_with_apps_leads_to_the_command_for_apps(line, hint):
+    done = run(*line.split())
+    assert done.returncode in (ExitCode.USAGE, ExitCode.INVALID_INVENTORY)
+    assert hint in " ".join(done.stderr.split())
+
+
+def test_rollback_of_a_missing_inventory_is_not_taken_for_an_app():
+    assert "app rollback" not in run("rollback", "staging.yaml").stderr
+
+
+@pytest.mark.parametrize(
+    ("line", "command", "notes"),
+    [
+        ("web -- ls", "web -- ls", 1),
+        ("-- ls -l", "ls -l", 0),
+        ("--limit a1 -- git log -- file", "git log -- file", 0),
+        ("uptime", "uptime", 0),
+    ],
+)
+def test_exec_shows_its_command_and_notes_a_word_before_the_dashes(line, command, notes):
+    Path("inventory.yaml").write_text(INVENTORY)
+    done = run("exec", "--dry-run", *line.split())
+    assert (done.returncode, done.stderr.count("app exec")) == (ExitCode.CHANGES_PENDING, notes)
+    assert done.stdout.endswith(f": {command}\n")
+
+
+@pytest.mark.parametrize(
+    "line", ["proxy get", "selinux get", "job top", "keys create", "volume start", "watch", "app apply --format"]
+)
+def test_another_word_is_not_corrected_to_a_change(line):
+    done = run(*line.split())
+    assert done.returncode == ExitCode.USAGE
+    assert "did you mean" not in done.stderr.lower()
+
+
+@pytest.mark.parametrize(
+    ("line", "name"), [("boostrap", "bootstrap"), ("stauts", "status"), ("app apply --dryrun", "--dry-run")]
+)
+def test_a_slip_of_the_finger_is_corrected(line, name):
+    assert name in run(*line.split()).stderr.lower().partition("did you mean")[2]
+
+
+@pytest.mark.parametrize(("typed", "near"), [("web3", []), ("web", []), ("wbe1", ["web1"]), ("web01", ["web1"])])
+def test_a_name_with_another_number_is_not_suggested(typed, near):
+    assert find_near_names(typed, ["web1", "web2"]) == near
 
 
 def test_an_inventory_may_be_named_cluster():

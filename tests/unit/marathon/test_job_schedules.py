@@ -69,7 +69,16 @@ def test_a_nickname_is_stored_as_five_fields() -> None:
 
 @pytest.mark.parametrize(
     ("zone", "advice"),
-    [("GMT+2", "Etc/GMT-2"), ("+02:00", "Etc/GMT-2"), ("UTC-10", "Etc/GMT+10"), ("europe/berln", "mean Europe/Berlin")],
+    [
+        ("GMT+2", "Etc/GMT-2"),
+        ("+02:00", "Etc/GMT-2"),
+        ("UTC-10", "Etc/GMT+10"),
+        ("europe/berln", "mean Europe/Berlin"),
+        ("utc", "mean UTC"),
+        ("CEST", "use a name such as"),
+        ("Etc/GMT+15", "use a name such as"),
+        ("America/Atlanta", "use a name such as"),
+    ],
 )
 def test_an_unknown_zone_is_refused_with_its_name_here(zone: str, advice: str) -> None:
     [refusal] = cron.find_violations(JobSchedule("s", "0 0 * * *", zone), NOW, "")

@@ -13,6 +13,7 @@ from mesosctl.clients.answers import Spec
 from mesosctl.support.snippets import format_yaml_lines
 
 _PATH_FAILURE = re.compile(r"Failed to fetch '(?:file://)?([^':]+)': .*(?:No such file|A relative path was passed)")
+_FOLDER_FAILURE = re.compile(r"Failed to fetch '(?:file://)?([^':]+)': .*Is a directory")
 _REFUSED_PROGRAM = re.compile(r"sh: (?:(?:line )?\d+: |exec: )*(\S+): Permission denied$")
 
 
@@ -21,6 +22,12 @@ def explain_unfetchable_path(host: str, message: str, folder: Path) -> Cause | N
 
     `folder` is the user's working directory.
     """
+    if match := _FOLDER_FAILURE.search(message):
+        return Cause(
+            problem=f"{match[1]} is a folder, and `fetch` copies only files.",
+            advice="Pack it into a .tar.gz or .zip file, and fetch that. The agent unpacks it.",
+        )
+
     match = _PATH_FAILURE.search(message)
     if not match:
         return None

@@ -25,6 +25,7 @@ Json = dict[str, Any]
 # rest was applied.
 _UNKNOWN_FIELD_MESSAGE = "is not a known field"
 _IGNORED_FIELD_MESSAGE = f"{_UNKNOWN_FIELD_MESSAGE}, and has no effect"
+_REMOVE_FIELD_ADVICE = "remove it, or begin its name with _ as a comment"
 _ADD_NETWORK_ADVICE = "add networks: [{mode: container/bridge}]"
 _INSTANCE_COUNT_FIELDS = ("replicas", "scale", "count")
 """Names that other tools use for the number of instances."""
@@ -53,6 +54,25 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
         yield from _check_health_check_fields(raw, spec)
 
 
+def check_argument_names(kind: Kind, raw: Json) -> Iterator[Notice]:
+    """Yield a mistake for each unknown name in `raw`, which has the fields that the user typed on the command line.
+
+    A file may carry fields for other programs, so some unknown fields are only warnings there. An argument has no other
+    purpose than to change the definition.
+    """
+    variables = "environment" if kind == "pod" else "env"
+    for field in find_unknown_fields(kind, raw):
+        notice = _make_unknown_field_notice(kind, field, None)
+        fix, suggestion = notice.fix, notice.suggestion
+        has_advice = fix != _REMOVE_FIELD_ADVICE
+        if not field.within and (field.name.isupper() or not has_advice):
+            suggestion = f"{variables}.{field.name}"
+            fix = f"if you mean the environment variable, write {suggestion}"
+        elif not has_advice:
+            fix = f"`mesosctl explain {kind}` lists the fields"
+        yield Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN_FIELD_MESSAGE, fix, suggestion)
+
+
 def _make_unknown_field_notice(kind: Kind, field: UnknownField, spec: RunSpec | None) -> Notice:
     """Return the notice for an unknown field, with a suggestion of what was meant.
 
@@ -78,9 +98,7 @@ def _make_unknown_field_notice(kind: Kind, field: UnknownField, spec: RunSpec | 
         )
 
     if equivalent is None:
-        return Notice(
-            Code.NO_EFFECT, field.pointer, _IGNORED_FIELD_MESSAGE, "remove it, or begin its name with _ as a comment"
-        )
+        return Notice(Code.NO_EFFECT, field.pointer, _IGNORED_FIELD_MESSAGE, _REMOVE_FIELD_ADVICE)
     if _asks_for_default_behaviour(field, spec):
         return Notice(Code.NO_EFFECT, field.pointer, _IGNORED_FIELD_MESSAGE, equivalent.advice, equivalent.field)
     return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN_FIELD_MESSAGE, equivalent.advice, equivalent.field)

@@ -52,6 +52,7 @@ def check_references(spec: RunSpec, root: Group) -> Iterator[Notice]:
         yield from _check_port_variables(spec)
         yield from _check_env_placeholders(spec)
         yield from _check_image_name(spec)
+        yield from _check_fetched_paths(spec)
         yield from _check_health_check_ports(spec)
         yield from _check_dependencies(spec, root)
 
@@ -178,7 +179,8 @@ def _check_env_placeholders(app: App) -> Iterator[Notice]:
             task_has_variable = _STANDARD_VARIABLE.match(variable) or (variable in app.env and variable != name)
             code = Code.NO_EFFECT if task_has_variable else Code.UNKNOWN_REFERENCE
             message = f"reaches the task as it is written: {variable} is not substituted"
-            yield Notice(code, f"/env({name})", message, "write the value, use a secret, or set it in cmd")
+            fix = f"write the value, use a secret, set it in cmd, or write ${{var.{variable}}} and pass --var"
+            yield Notice(code, f"/env({name})", message, fix)
 
 
 def _check_image_name(app: App) -> Iterator[Notice]:
@@ -186,11 +188,24 @@ def _check_image_name(app: App) -> Iterator[Notice]:
     docker = app.container.docker if app.container else None
     if docker and (match := _VARIABLE_IN_IMAGE.search(docker.image[:_MAX_SEARCHED_LENGTH])):
         message = f"cannot be pulled: {match[0]} is not substituted"
-        fix = "write the value, or substitute it first, with envsubst or sed"
+        name = (re.findall(r"[A-Za-z_]\w*", match[0].partition(":")[0]) or ["TAG"])[-1]
+        fix = f"write the value, or write ${{var.{name}}} and pass --var {name}=VALUE to mesosctl"
         yield Notice(Code.UNKNOWN_REFERENCE, "/container/docker/image", message, fix)
     elif docker and docker.image.endswith((":", "@", "/")):
         fix = "write the complete name; if a variable was meant to fill in the rest, that variable is empty"
         yield Notice(Code.UNKNOWN_REFERENCE, "/container/docker/image", f"is incomplete: {docker.image}", fix)
+
+
+def _check_fetched_paths(app: App) -> Iterator[Notice]:
+    """Yield a notice for each path in `fetch` that is relative to the user's folder or home.
+
+    Other relative paths are left alone, because an agent with the flag `frameworks_home` can resolve them.
+    """
+    for index, item in enumerate(app.fetch):
+        if item.uri.startswith(("./", "../", "~/")):
+            message = f"{item.uri} would not be found: `fetch` runs on the agent, not in your folder"
+            fix = "give the file's URL, or an absolute path that exists on every agent"
+            yield Notice(Code.UNKNOWN_REFERENCE, f"/fetch({index})/uri", message, fix)
 
 
 def _check_health_check_ports(app: App) -> Iterator[Notice]:

@@ -246,6 +246,10 @@ class TestVariables:
         [app], [warning], _ = parse_text("cmd: echo ${var.X}", "f.yaml")
         assert (app, "f.yaml:1:6: ${var.X} is left as it is" in warning) == ({"cmd": "echo ${var.X}"}, True)
 
+    def test_a_variable_of_the_shell_gets_a_warning_only_in_an_id(self) -> None:
+        _, [warning], _ = parse_text("id: /${APP}\ncmd: echo ${HOME}", "f.yaml")
+        assert "write ${var.APP}, and pass --var APP=VALUE" in warning
+
     def test_arguments(self) -> None:
         assert parse_variables(["A=1", "A=b=c", "EMPTY="]) == {"A": "b=c", "EMPTY": ""}
         for argument in ("A", "=1", "a b=1", "A=\udcff"):

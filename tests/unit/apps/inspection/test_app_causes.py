@@ -217,6 +217,10 @@ class TestFetch:
         cause = explain_unfetchable_path("localhost", "Failed to fetch 'a.tgz': A relative path was passed", tmp_path)
         assert yaml.safe_load("\n".join(cause.lines)) == {"fetch": [{"uri": f"{tmp_path}/a.tgz"}]}
 
+    def test_a_folder_has_to_be_packed(self, tmp_path):
+        cause = explain_unfetchable_path("a1", "Failed to fetch '/srv/web': [Errno 21] Is a directory", tmp_path)
+        assert "/srv/web is a folder" in cause.problem
+
     def test_a_url_is_not_taken_for_a_path(self, tmp_path):
         assert explain_unfetchable_path("a1", "Failed to fetch 'ftp://f/a': No such file", tmp_path) is None
 

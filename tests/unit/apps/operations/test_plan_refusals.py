@@ -1,0 +1,107 @@
+"""What stops a plan for reasons that Marathon cannot know: a mistyped argument, a missing Docker, a doubtful `-f`."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from mesosctl.apps.definitions.files import Definition
+from mesosctl.apps.inspection import deployments
+from mesosctl.apps.inspection.connection import ClusterConnection, MarathonSelection
+from mesosctl.apps.operations.apply import ApplyApps
+from mesosctl.apps.operations.run import RunApps
+from mesosctl.apps.operations.tracking import WaitOptions
+from mesosctl.apps.operations.update import UpdateApp, UpdatePlan
+from mesosctl.errors import ExitCode
+from mesosctl.shared.marathon_model import app_json, parse_app
+from tests.unit.apps.stored_apps import Stored
+
+WEB = {"id": "/web", "cmd": "serve", "env": {"DEBUG": "1"}, "healthChecks": [{"path": "/"}, {"path": "/up"}]}
+BOXED = {"id": "/boxed", "container": {"docker": {"image": "shop:1"}}, "restart": "always"}
+
+
+@pytest.fixture
+def connection() -> Any:
+    connection: Any = ClusterConnection(MarathonSelection(url=Stored.url))
+    connection.marathon = Stored(app_json(parse_app(WEB)))
+    connection.dev_cluster = SimpleNamespace(has_docker=False, has_names=False, urls={})
+    return connection
+
+
+def plan_update(connection: ClusterConnection, *arguments: str, **options: Any) -> UpdatePlan:
+    return UpdateApp(name="web", arguments=arguments, options=WaitOptions(), **options).plan(connection)
+
+
+@pytest.mark.parametrize(
+    ("line", "field", "advice"),
+    [
+        ("DEBUG=0", "/DEBUG", "write env.DEBUG"),
+        ("DEBUG-", "/DEBUG", "write env.DEBUG"),
+        ("mem=64 PORT=80", "/PORT", "write env.PORT"),
+        ("verbose=1", "/verbose", "write env.verbose"),
+        ("replicas=1", "/replicas", "did you mean instances?"),
+        ("image=shop:2", "/image", "container.docker.image"),
+        ("memory=512", "/memory", "did you mean mem?"),
+        ("instance=2", "/instance", "did you mean instances?"),
+        ("healthChecks.1.retries=5", "/healthChecks(1)/retries", "maxConsecutiveFailures"),
+        ("healthChecks.1.colour-", "/healthChecks(1)/colour", "mesosctl explain app"),
+        ('upgradeStrategy={"colour":1}', "/upgradeStrategy/colour", "mesosctl explain app"),
+    ],
+)
+def test_update_refuses_an_unknown_name_in_an_argument(connection, line, field, advice):
+    plan = plan_update(connection, *line.split())
+    assert plan.refusal.exit_code == ExitCode.USAGE
+    assert advice in str(plan.refusal)
+    assert [(mistake.code, mistake.field) for mistake in plan.verdict.mistakes] == [("unknown-field", field)]
+    assert field not in [warning.field for warning in plan.verdict.warnings]
+    assert plan_update(connection, *line.split(), accepted=["unknown-field"]).refusal is None
+
+
+@pytest.mark.parametrize(
+    ("argument", "pending"),
+    [
+        ("env.DEBUG=0", True),
+        ("env.DEBUG=1", False),
+        ("env.DEBUG-", True),
+        ("env.UNSET-", False),
+        ("labels.com.example.0=x", True),
+        ("healthChecks.1.path=/ok", True),
+        ("healthChecks.1-", True),
+        ("instances=1", False),
+    ],
+)
+def test_update_accepts_known_names(connection, argument, pending):
+    plan = plan_update(connection, argument)
+    assert (plan.refusal, plan.pending) == (None, pending)
+
+
+def test_an_unknown_field_in_a_file_is_still_only_a_warning(connection, tmp_path):
+    (tmp_path / "web.yaml").write_text("id: /web\ncmd: serve\nowner: shop\n")
+    plan = plan_update(connection, str(tmp_path / "web.yaml"), "mem=64")
+    assert plan.refusal is None
+    assert "/owner" in [warning.field for warning in plan.verdict.warnings]
+
+
+@pytest.mark.parametrize("operation", [ApplyApps, RunApps])
+def test_without_docker_the_plan_and_its_warnings_come_with_the_refusal(connection, operation):
+    plan = operation(definitions=[Definition("boxed.yaml", BOXED)], options=WaitOptions()).plan(connection)
+    assert (plan.refusal.exit_code, "/boxed needs Docker" in str(plan.refusal)) == (ExitCode.REFUSED, True)
+    assert [change.kind for change in plan.changes] == ["create"]
+    assert "/restart" in [warning.field for warning in plan.verdict.warnings]
+
+
+def test_an_error_in_the_definition_outranks_the_missing_docker(connection):
+    plan = ApplyApps(definitions=[Definition("a.yaml", BOXED | {"mem": -1})], options=WaitOptions()).plan(connection)
+    assert "/mem" in str(plan.refusal)
+
+
+@pytest.mark.parametrize(("confirms", "running", "asks"), [(True, 1, True), (True, 0, False), (False, 1, False)])
+def test_a_doubtful_force_asks_only_if_it_replaces_a_deployment(connection, monkeypatch, confirms, running, asks):
+    monkeypatch.setattr(deployments, "describe_running", lambda *_: (object(),) * running)
+    definitions = [Definition("web.yaml", WEB | {"mem": 64})]
+    operation = ApplyApps(definitions=definitions, options=WaitOptions(), force=True, confirms_force=confirms)
+    assert operation.plan(connection).question == (
+        "Apply this, and replace the deployment in progress?" if asks else ""
+    )
