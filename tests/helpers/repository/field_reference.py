@@ -7,6 +7,7 @@ from mesosctl.apps.definitions.reference.apps import APP_TOPICS, OLDER_APP_FIELD
 from mesosctl.apps.definitions.reference.entries import TOPICS, collect_entries, describe_inactive_fields, format_path
 from mesosctl.runtime.flags.marathon import MarathonFlags
 
+SHORT_MEANING_WORDS = 12
 WIDTH = 120
 
 HEAD = """\
@@ -136,20 +137,42 @@ def render_topic(kind, topic):
     for field in topic.fields:
         entry = collect_entries(kind)[field.path]
         name = f"`{format_path(entry.path)}`"
-        facts = f"Type: {entry.type_with_unit}."
-        if entry.is_required:
-            facts += " Required."
-        elif entry.default_in_words:
-            facts += f" Default: {entry.default_in_words}."
+        facts = format_facts(entry)
 
         if field.example:
             heading = f"#### {name}" if kind == "app" else f"#### {name} of a {kind}"
             blocks += [heading, wrap(entry.meaning), wrap(facts), f"```yaml\n{entry.example}\n```"]
-        elif blocks[-1].startswith("- "):
-            blocks[-1] += "\n" + wrap(f"- {name}: {entry.meaning} {facts}", indent="  ")
+            continue
+
+        item = wrap(f"- {name}: {describe_once(kind, entry)}", indent="  ")
+        if blocks[-1].startswith("- "):
+            blocks[-1] += f"\n{item}"
         else:
-            blocks.append(wrap(f"- {name}: {entry.meaning} {facts}", indent="  "))
+            blocks.append(item)
     return blocks
+
+
+def format_facts(entry):
+    facts = f"Type: {entry.type_with_unit}."
+    if entry.is_required:
+        return f"{facts} Required."
+    return f"{facts} Default: {entry.default_in_words}." if entry.default_in_words else facts
+
+
+def describe_once(kind, entry):
+    """Return a field's meaning and facts. A long meaning that an app's field has too is replaced by a link to that."""
+    facts = format_facts(entry)
+    if kind == "app" or len(entry.meaning.split()) <= SHORT_MEANING_WORDS:
+        return f"{entry.meaning} {facts}"
+
+    for field in (field for topic in APP_TOPICS for field in topic.fields):
+        if field.example:
+            section = link_to(format_path(field.path)).rpartition("]")[2]
+        original = collect_entries("app")[field.path]
+        if original.meaning == entry.meaning:
+            link = f"As in an app's [`{format_path(field.path)}`]{section}."
+            return link if format_facts(original) == facts else f"{link} {facts}"
+    return f"{entry.meaning} {facts}"
 
 
 def wrap(text, indent=""):

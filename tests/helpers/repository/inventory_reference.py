@@ -53,8 +53,12 @@ def rows_below(path, key, described) -> Iterator[str]:
             continue
         described[section] = path
         for inner in section.keys.values():
-            yield row(f"{path}{infix}{inner.name}", inner)
-            yield from rows_below(f"{path}{infix}{inner.name}", inner, described)
+            inner_path = f"{path}{infix}{inner.name}"
+            is_like_host_key = path == "host_settings" and getattr(HOST.keys.get(inner.name), "doc", "") == inner.doc
+            yield (
+                f"| `{inner_path}` |  | As `hosts.NAME.{inner.name}`. |" if is_like_host_key else row(inner_path, inner)
+            )
+            yield from rows_below(inner_path, inner, described)
 
 
 def row(path, key):

@@ -6,7 +6,7 @@ import inspect
 import re
 import textwrap
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import click
 
@@ -20,6 +20,11 @@ _SHARED_FROM = 8
 """An option that this many commands have is described under "Shared options", and any other at its first command."""
 _NEVER_SHARED = ("--name", "--timeout")
 """Options whose meaning depends on the command, so that a reader could not look them up by name."""
+_OPTION_SETS = {
+    "those for SSH": ("--inventory", "--parallel", "--ask-password", "--ask-sudo-password", "--output", "--verbose"),
+    "those for Marathon": ("--inventory", "--marathon", "--user", "--ca-file", "--via-ssh"),
+}
+"""Shared options that usually come together, by the words that a command's section uses for all of them."""
 _CODE = re.compile(r"(`[^`]+`)|(?<![\w-])(--[a-z][a-z-]*|(?:[$~/]|\./)[\w/.]*\w|'[^' ][^']*'(?!\w)|\[NAME=\]\S+\]|\*)")
 """Matches text in backticks, or else an option, variable, path or pattern that Markdown should show as code."""
 
@@ -50,13 +55,13 @@ def render_commands() -> str:
     shared = [option for option in frequent if _find_long_name(option) not in _NEVER_SHARED]
 
     blocks = [HEADING.strip(), _NOTE]
-    for title, members in GROUPS.items():
-        rows = [(f"[`{name}`](#mesosctl-{name})", summary) for name, (_, summary) in members.items()]
-        blocks.append(_render_table((title, ""), rows))
+    index = [f"- **{title}:** {', '.join(map(_link_command, members))}" for title, members in GROUPS.items()]
+    blocks += ["\n".join(index), "`mesosctl --help-all` prints this list with a summary of each command."]
 
     blocks += [
         "### Shared options",
-        "Many commands have these options. Each command below lists the ones that it accepts.",
+        "Many commands have these options. Each command below lists the ones that it accepts. Two sets have a name:",
+        "\n".join(f"- *T{words[1:]}* are {_list_names(names)}." for words, names in _OPTION_SETS.items()),
         _render_options(shared),
     ]
     links = dict.fromkeys(shared, "[Shared options](#shared-options)")
@@ -65,6 +70,10 @@ def render_commands() -> str:
         for option in _describe_options(command):
             links.setdefault(option, f"As for [`{name.removeprefix('mesosctl ')}`](#{name.replace(' ', '-')})")
     return "\n\n".join(blocks) + "\n"
+
+
+def _link_command(name: str) -> str:
+    return f"[`{name}`](#mesosctl-{name})"
 
 
 def _render_command(name: str, command: click.Command, links: dict[tuple[str, str], str]) -> list[str]:
@@ -83,11 +92,17 @@ def _render_command(name: str, command: click.Command, links: dict[tuple[str, st
         blocks.append(_render_options(own))
     sentences = []
     for link in sorted({links[option] for option in options if option in links}):
-        names = [f"`{_find_long_name(option)}`" for option in options if links.get(option) == link]
-        sentences.append(_wrap(f"{link}: {', '.join(names)}."))
+        names = [_find_long_name(option) for option in options if links.get(option) == link]
+        sets = [words for words, members in _OPTION_SETS.items() if set(members) <= set(names)]
+        others = [name for name in names if not any(name in _OPTION_SETS[words] for words in sets)]
+        sentences.append(_wrap(f"{link}: {', '.join(filter(None, (*sets, _list_names(others))))}."))
     if sentences:
         blocks.append("\n".join(sentences))
     return blocks
+
+
+def _list_names(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
 
 
 def _describe_options(command: click.Command) -> list[tuple[str, str]]:
