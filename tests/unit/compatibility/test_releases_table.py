@@ -1,4 +1,7 @@
-"""The table of releases agrees with the recorded data and with today's version."""
+"""The table of releases agrees with the recorded data, the manual and today's version."""
+
+import re
+from pathlib import Path
 
 from packaging.version import Version
 
@@ -9,6 +12,11 @@ from tests.helpers.releases import COMMITS
 
 def test_the_releases_are_those_whose_data_are_recorded():
     assert sorted(COMMITS.values()) == recorded.releases("zookeeper.json.gz")
+
+
+def test_the_manual_lists_each_release_with_its_commit():
+    page = (Path(__file__).parents[3] / "docs/reference/earlier-releases.md").read_text()
+    assert re.findall(r"^\| ([\d.]+) \| `(\w+)` \|$", page, re.MULTILINE) == list(reversed(COMMITS.items()))
 
 
 def test_the_versions_rise_up_to_todays():

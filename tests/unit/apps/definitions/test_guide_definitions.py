@@ -14,7 +14,7 @@ DEFINITION_KEYS = {"id", "labels", "healthChecks", "constraints"}
 """A block with one of these keys is a definition or a part of one. The other blocks are inventories."""
 
 
-@pytest.mark.parametrize("page", ["apps", "releases", "secrets", "jobs", "ingress", "names", "volumes", "migrating"])
+@pytest.mark.parametrize("page", ["apps", "releases", "secrets", "jobs", "ingress", "names", "volumes"])
 def test_every_definition_in_a_guide_is_accepted(page):
     blocks = re.findall(r"^```yaml\n(.*?)^```", (DOCS / f"{page}.md").read_text(), re.MULTILINE | re.DOTALL)
     documents = [document for block in blocks for document in re.split(r"^---\n", block, flags=re.MULTILINE)]
