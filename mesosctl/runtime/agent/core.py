@@ -296,10 +296,12 @@ class Agent:
 
         Before it rejects the tasks, the agent tries once more to create the volume.
         """
-        if not self.set_aside:
-            return None
         resources = [*info.resources, *(resource for task in tasks for resource in task.resources)]
-        if reject_if_volume_unusable(resources, self.set_aside):
+        volumes = tuple(filter(is_volume, resources))
+        if not volumes:
+            return None
+        # Preparing volumes that are not new only checks that their folders still exist.
+        if reject_if_volume_unusable(volumes, self.set_aside) or self._effects.prepare_volumes(volumes, volumes):
             self._change_resources(self.checkpointed)
         return reject_if_volume_unusable(resources, self.set_aside)
 

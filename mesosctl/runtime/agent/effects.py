@@ -56,7 +56,7 @@ class AgentEffects(Protocol):
         """
 
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
-        """Create the persistent volumes that are missing. Returns the volumes that cannot be created."""
+        """Create the new persistent volumes. Returns those that cannot be created, and old ones that are lost."""
 
     def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         """Move the data of destroyed volumes to the trash, a folder in which the data is kept for a while.

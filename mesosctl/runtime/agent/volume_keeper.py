@@ -33,6 +33,8 @@ from mesosctl.runtime.agent.volumes import is_volume, is_whole_disk, persistence
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.protocol.resources import Resource
+from mesosctl.shared.durable_folders import make_folder
+from mesosctl.shared.marathon_model.answers.set_aside import FOLDER_MISSING
 
 log = logging.getLogger(__name__)
 
@@ -77,7 +79,7 @@ class VolumeKeeper:
                 self.trash.record_destruction(volume, self.retention)
 
     def prepare(self, before: Iterable[Resource], after: Iterable[Resource]) -> list[UnusableVolume]:
-        """Create the directories of the volumes, and return the volumes that could not be created.
+        """Create the directories of the new volumes, and return the volumes that could not be created or are lost.
 
         Call this after `record_destroyed`. This method raises no exception.
         """
@@ -92,18 +94,22 @@ class VolumeKeeper:
         return unusable
 
     def _create(self, volume: Resource, *, is_new: bool) -> None:
-        """Create the directory of a volume if it is missing. Raises ValueError if the volume cannot be used."""
+        """Create the directory of a new volume, or check that of an old one. Raises ValueError if it is unusable."""
         path = volume_path(self.work_dir, volume)
         if not is_whole_disk(volume) and not is_file_name(persistence_id(volume)):
             raise ValueError(f"its id must be a valid name of a directory, of at most {NAME_BYTES} bytes")
         if is_new and (entry := self.trash.find_blocking_entry(volume)):
             raise ValueError(f"{path} holds the entry {entry.id} of the trash; restore or purge it")
 
-        path.parent.mkdir(parents=True, exist_ok=True)
+        # An empty directory in the place of a lost one would let the task start without its data.
+        if not (is_new or path.is_dir()):
+            raise ValueError(f"{FOLDER_MISSING}: {path}")
+
+        make_folder(path.parent)
         # If a new volume matches the claim of an entry, `finish_changes` will rename the entry's directory to `path`.
         # In that case `path` must not be created here.
         if not (is_new and self.trash.find_claimed_entry(volume)):
-            path.mkdir(exist_ok=True)
+            make_folder(path)
 
     def finish_changes(self, before: Iterable[Resource], after: Iterable[Resource]) -> None:
         """Move the destroyed volumes to the trash, and restore claimed entries into the matching new volumes.
@@ -123,14 +129,14 @@ class VolumeKeeper:
         with suppress(OSError):
             self.trash.abandon_imports(volumes.values())
 
-        for (path, _), volume in volumes.items():
+        for (path, id), volume in volumes.items():
             try:
                 self.trash.restore_claimed_data(volume)
             except (OSError, ValueError) as error:
                 log.error("Cannot prepare the persistent volume %s: %s", path, error)
             # An error is not logged here, because `prepare` reports it.
             with suppress(OSError, ValueError):
-                self._create(volume, is_new=False)
+                self._create(volume, is_new=(path, id) not in old_volumes)
 
         if volumes.keys() != old_volumes.keys():
             self._record_creation_times(volumes.keys() - old_volumes.keys(), volumes)

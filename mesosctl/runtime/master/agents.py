@@ -43,6 +43,7 @@ from mesosctl.runtime.master.records import Framework, MasterTask, RegisteredAge
 from mesosctl.runtime.master.registrar import Done
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
+from mesosctl.runtime.master.volume_ledger import collect_volume_ids
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, TimeInfo
 from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
@@ -135,7 +136,11 @@ class Agents:
             return
 
         try:
-            if registered_agent := self._state.agents.get(agent_id):
+            reported = collect_volume_ids(Resources.from_messages(message.checkpointed))
+            registered_agent = self._state.agents.get(agent_id)
+            if registered_agent and registered_agent.volumes.shows_other_disk(reported, registered_agent.total):
+                log.warning("Agent %s reports other volumes than it had; its disk has been replaced", registered_agent)
+            elif registered_agent:
                 message = _with_reservations(message, registered_agent)
             total = total_resources(message)
         except ResourcesError as error:
@@ -152,14 +157,14 @@ class Agents:
             # The agent will try again after its removal is complete.
             self._state.emit(CloseAgent(stream))
             return
-        previous = self.find_known(agent_id)
-        if previous and message.order < previous.order:
+        if registered_agent and message.order < registered_agent.order:
             # `order` increases with each registration of an agent. This message is out of date: the agent has
-            # registered again since it was sent.
+            # registered again since it was sent. An agent with an older disk has a lower number too, and is admitted
+            # once it counts as unreachable.
             self._state.emit(CloseAgent(stream))
             return
 
-        agent = self._build_record(message, agent_id, ip, total, previous)
+        agent = self._build_record(message, agent_id, ip, total, self.find_known(agent_id))
         if problem := self._records.find_storage_problem(agent):
             self._refuse(stream, problem)
             return
@@ -174,7 +179,7 @@ class Agents:
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
-        self._records.store(agent, unreachable=None, done=partial(self._admit, stream, agent, message))
+        self._records.store(agent, unreachable=None, done=partial(self._admit, stream, agent, message, reported))
 
     def _build_record(
         self,
@@ -207,11 +212,14 @@ class Agents:
             agent.answers_probes = previous.answers_probes and previous.pid == agent.pid
         return agent
 
-    def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
+    def _admit(
+        self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register, volume_ids: set[str]
+    ) -> None:
         """Complete a registration, now that the agent's record is durable in the registry.
 
         Replace any earlier registration, send the agent a confirmation, and update the master's records from the tasks
-        that the agent reports. Then begin to offer the agent's resources and to ping the agent.
+        that the agent reports. Then begin to offer the agent's resources and to ping the agent. `volume_ids`
+        are the volumes that the agent itself has reported.
 
         The registration is dropped if, during the write, the agent has registered again or `_is_excluded` has become
         true.
@@ -220,8 +228,8 @@ class Agents:
         is_stream_open = stream in self._streams_being_admitted
         self._streams_being_admitted.discard(stream)
 
-        previous = self.find_known(agent.id)
-        is_superseded = previous is not None and agent.order < previous.order
+        existing = self._state.agents.get(agent.id)
+        is_superseded = existing is not None and agent.order < existing.order
         if is_superseded or self._is_excluded(agent):
             if is_stream_open:
                 self._state.emit(CloseAgent(stream))
@@ -240,11 +248,11 @@ class Agents:
             self._give_up_predecessors(agent)
 
         # If the agent is still registered, update its existing record, which holds its tasks.
-        existing = self._state.agents.get(agent.id)
         if existing is not None:
             self._clear_previous_registration(existing)
             existing.update_from_registration(agent)
             agent = existing
+        agent.volumes.note_registration(volume_ids)
         self._state.agents[agent.id] = agent
         self._state.counters["slave_reregistrations" if agent.reregistered else "slave_registrations"] += 1
         self._state.connect(agent, stream)

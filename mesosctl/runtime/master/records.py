@@ -17,6 +17,7 @@ from msgspec import Struct
 from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.clock import Timer
+from mesosctl.runtime.master.volume_ledger import VolumeLedger
 from mesosctl.runtime.protocol import offers
 from mesosctl.runtime.protocol.basics import FrameworkID, TimeInfo, Unavailability
 from mesosctl.runtime.protocol.cluster import AgentInfo, DrainInfo, FrameworkInfo
@@ -265,6 +266,7 @@ class RegisteredAgent:
     """When the agent last registered again, or 0 if it has registered only once."""
     checkpointed: tuple[Resource, ...] = ()
     """The dynamic reservations and persistent volumes that the agent must store on its disk."""
+    volumes: VolumeLedger = field(default_factory=VolumeLedger)
     tasks: dict[tuple[str, str], MasterTask] = field(default_factory=dict)
     """The agent's tasks, by framework id and task id."""
     executors: dict[tuple[str, str], MasterExecutor] = field(default_factory=dict)

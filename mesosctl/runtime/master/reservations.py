@@ -81,6 +81,7 @@ def convert_agent_resources(state: State, agent: RegisteredAgent, resource_conve
     """
     old_total = agent.total
     agent.total = apply_conversions(old_total, (conversion.to_unallocated() for conversion in resource_conversions))
+    agent.volumes.note_change(old_total, agent.total)
 
     # A MOUNT disk is a whole file system that holds at most one volume. Find the MOUNT disks that had a volume before
     # the conversions, and have none now.

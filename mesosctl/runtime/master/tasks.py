@@ -92,6 +92,10 @@ class MasterTasks:
         if task is not None:
             latest = _adjust_for_draining(message.latest, framework, agent) if message.latest else status
             self.record_status(task, status, latest)
+            if agent.checkpointed and status.state in (TaskState.TASK_RUNNING, TaskState.TASK_FINISHED):
+                # The volumes of a pod belong to its executor.
+                executor = agent.executors.get((framework.id, task.executor_id or ""))
+                agent.volumes.note_use(task.resources + executor.resources if executor else task.resources)
 
     def record_status(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
         """Record a task's status, and free the task's resources if it has just ended or become unreachable.

@@ -624,3 +624,20 @@ def test_a_resumed_move_to_the_trash_overwrites_nothing_of_the_same_name(tmp_pat
     host.keeper.trash.move_to_trash(entry)
 
     assert (host.trash(), (entry.origin / "a").read_text()) == ([DATA], "newer")
+
+
+@pytest.mark.parametrize("kind", ["root", "path"])
+def test_a_lost_folder_is_not_created_again_and_may_come_back(tmp_path: Path, kind: str) -> None:
+    host = Host(tmp_path, kind)
+    host.checkpoint("db#data#1")
+    host.write("db#data#1")
+    host.path("db#data#1").rename(tmp_path / "away")
+
+    host.restart()
+    (lost,) = host.keeper.prepare(host.checkpointed, (*host.checkpointed, host.volume("new")))
+    assert lost.reason.startswith("its folder is missing")
+    assert (host.path("db#data#1").exists(), host.path("new").is_dir()) == (False, True)
+
+    (tmp_path / "away").rename(host.path("db#data#1"))
+    assert host.keeper.prepare(host.checkpointed, host.checkpointed) == []
+    assert files_in(host.path("db#data#1")) == DATA

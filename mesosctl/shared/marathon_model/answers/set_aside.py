@@ -10,6 +10,8 @@ import msgspec
 
 RESOURCE = "resource"
 """The `kind` of an item that reports a shortage: an agent has less of a resource than is in use or reserved."""
+FOLDER_MISSING = "its folder is missing"
+"""The beginning of the `reason` of a volume that has lost its data."""
 
 
 class SetAside(msgspec.Struct, frozen=True):
