@@ -12,6 +12,7 @@ from dataclasses import replace
 from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.engine.service_log import find_reason_line, strip_log_prefix
 from mesosctl.model.report import HostFailure, Result, Status
+from mesosctl.shared.unfinished_restore import UNFINISHED_RESTORE_MARK
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.transport import TransportError
 
@@ -22,6 +23,17 @@ _CAUSES_WITH_COMMAND_IN_FIX = (KEEPS_EXITING, "not-installed")
 """The causes whose fix tells the user to run a mesosctl command. `{command}` in the fix stands for that command."""
 _MISSING_MODULE = "ModuleNotFoundError"
 _UNPACK_AGAIN = "the runtime or its Python is incomplete; `mesosctl bootstrap` restores it, or picks another Python"
+FINISH_RESTORE = "repeat `mesosctl restore FILE` with the same backup and options; it continues where it stopped"
+REPAIR_DATA = (
+    "its data are damaged. While the other servers have a quorum, `mesosctl doctor` prints the steps to copy theirs; "
+    "otherwise see `mesosctl explain docs/recovery.md#one-zookeeper-server-does-not-rejoin`"
+)
+_FIXES_BY_LOG_TEXT = {
+    _MISSING_MODULE: _UNPACK_AGAIN,
+    UNFINISHED_RESTORE_MARK: FINISH_RESTORE,
+    **dict.fromkeys(("java.io.EOFException", "Unable to load database", "CRC check failed"), REPAIR_DATA),
+}
+"""Better fixes for a service that keeps exiting, by a text in its log."""
 
 KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
@@ -118,8 +130,8 @@ def classify_failure(host: str, result: Result) -> TransportError:
         # The message of a failed service ends with a blank line, followed by the error lines from the service's log.
         service_message, _, log_text = message.rpartition("\n\n")
         message = _add_reason_from_log(service_message, log_text.splitlines()) if service_message else message
-        if cause == KEEPS_EXITING and _MISSING_MODULE in message:
-            fix = _UNPACK_AGAIN
+        if cause == KEEPS_EXITING:
+            fix = next((better for text, better in _FIXES_BY_LOG_TEXT.items() if text in message), fix)
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
 
 
@@ -149,7 +161,7 @@ def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | No
 
 def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
     """Return the failure with a fix that tells the user to run `command`, instead of the default `bootstrap`."""
-    if failure.fix == _UNPACK_AGAIN:
+    if failure.fix in _FIXES_BY_LOG_TEXT.values():
         return failure
 
     fixes = {cause: fix for cause, _, fix in KNOWN_CAUSES if cause in _CAUSES_WITH_COMMAND_IN_FIX}
@@ -169,7 +181,8 @@ def _add_reason_from_log(message: str, error_lines: Sequence[str]) -> str:
     The error line that best explains the failure is appended to the message's first line. A line that matches a known
     cause is preferred for this. The other error lines are added below the message.
     """
-    reason_line = find_reason_line([line for line in error_lines if _match_cause(line)] or error_lines)
+    telling_lines = [line for line in error_lines if any(text in line for text in _FIXES_BY_LOG_TEXT)]
+    reason_line = find_reason_line([line for line in error_lines if _match_cause(line)] or telling_lines or error_lines)
     first_line, *other_lines = message.splitlines()
     other_lines += [line for line in error_lines if line != reason_line]
     if reason_line:

@@ -21,6 +21,7 @@ CONF = "/etc/zookeeper/conf"
 
 _SERVER = re.compile(r"(\[[^\]]+\]|[^:;\[]+)(?::(\d+))?(?::(\d+))?")
 """Matches `ADDRESS[:PEER_PORT[:ELECTION_PORT]]`, where an IPv6 address stands in brackets."""
+_EPOCH = re.compile(r"0x[0-9a-f]{1,8}|[1-9][0-9]{0,9}")
 
 
 class Peer(NamedTuple):
@@ -121,6 +122,10 @@ class ZooKeeperFacts:
     """Version of the server that answered."""
     trees: Mapping[int, DataTree] = field(default_factory=dict)
     """The data of all servers at one moment, by id. Only a leader reports them, and only if their sizes differ."""
+    epoch: int = 0
+    """The number of the latest election that the server's files mention, or 0 if they mention none."""
+    has_empty_log: bool = False
+    """Whether the server does not serve, and has a transaction log without a header."""
     is_log_volatile: bool = False
     """Whether the inventory's folder for log messages is in memory, so that it is missing after a reboot."""
     directories: Mapping[str, DataDirectory] = field(default_factory=dict)
@@ -240,6 +245,8 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
             int(number): DataTree(release, zxid, int(nodes))
             for number, _, release, zxid, nodes in map(str.split, answer.all("zookeeper_tree"))
         },
+        epoch=max((int(text, 0) for text in answer.all("zookeeper_epoch") if _EPOCH.fullmatch(text)), default=0),
+        has_empty_log=bool(answer.first("zookeeper_empty_log")),
         is_log_volatile=bool(answer.first("zookeeper_volatile_log")),
         directories={
             path: _parse_directory(path, text, unread.get(path, ""))

@@ -139,6 +139,23 @@ zk_directory() {
 	tell zookeeper_directory "$1 $_snapshots $_logs $_commits $_is ${_free:-0} $_myid"
 }
 
+# zk_epochs: reports the epochs that the data in _data and _log mention, and whether a transaction log lacks even its
+# header of 16 bytes. The name of a log or snapshot ends with a zxid, which is the epoch and eight hexadecimal digits.
+zk_epochs() {
+	for _file in "$_data"/version-2/currentEpoch "$_data"/version-2/snapshot.* "$_log"/version-2/log.*; do
+		_epoch=
+		case ${_file##*/} in
+		currentEpoch) { read -r _epoch <"$_file"; } 2>/dev/null || : ;;
+		*.?????????*) _epoch=${_file##*.} _epoch=0x${_epoch%????????} ;;
+		esac
+		[ -z "$_epoch" ] || [ "$_epoch" = "${_told:-}" ] || tell zookeeper_epoch "$_epoch"
+		_told=$_epoch
+	done
+	case $_said in
+	silent* | idle*) [ -z "$(find "$_log/version-2/" -name 'log.*' -size -16c 2>/dev/null)" ] || tell zookeeper_empty_log 1 ;;
+	esac
+}
+
 # zk_foreign_script NAME FOLDER [OTHER FOLDERS]: reports the script if somebody else has put one of that name into any
 # of the folders, where ours would replace or hide it. Ours is in the first folder, and has our mark in its second line.
 zk_foreign_script() {
@@ -185,6 +202,7 @@ if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 			_said=$(zk_answer 5)
 			tell zookeeper_answer "$_said"
 			case $_said in leader*) zk_compare_members ;; esac
+			[ -z "$_data" ] || zk_epochs
 		fi
 	fi
 	for _directory in $(printf '%s\n' "$_data" "$_log" "$zk_data" "$zk_log" | sort -u); do zk_directory "$_directory"; done

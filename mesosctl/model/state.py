@@ -177,6 +177,11 @@ class ClusterState:
         """The audit log, with one JSON object on each line."""
         return self.folder / "audit.jsonl"
 
+    @property
+    def fill_progress(self) -> Path:
+        """The apps that an unfinished `restore` or `volume import` has already filled, as JSON."""
+        return self.folder / ".fill-progress"
+
     def drain(self, host: str) -> Path:
         """Return the JSON file that lists the apps that were scaled up in order to move their tasks off this host.
 

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import msgspec
 
+from mesosctl.shared.unfinished_restore import UNFINISHED_RESTORE_MARK
+
 UNKNOWN_FORMAT_STATUS = 65
 """Exit status of a program that finds data of a format it does not know (EX_DATAERR of sysexits.h)."""
 
@@ -27,6 +29,10 @@ class UnknownFormatError(Exception):
     """
 
     def __init__(self, place: str, marker: bytes) -> None:
+        if marker.startswith(UNFINISHED_RESTORE_MARK.encode()):
+            super().__init__(f"{place} cannot be used until its restore is finished: {UNFINISHED_RESTORE_MARK}")
+            return
+
         try:
             decoded = msgspec.json.decode(marker, type=Marker)
             format_text, release = f"format {decoded.format}", decoded.release

@@ -55,6 +55,7 @@ from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, Sa
 from mesosctl.operations.recovery.apps.operation import RestoreApps
 from mesosctl.operations.recovery.outgrowing import AdaptedBackup, OldLogins
 from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan, RestoreRefusal
+from mesosctl.operations.storage.fill_progress import HOW_TO_FILL_AGAIN
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import list_some, plural, printable
 
@@ -266,7 +267,8 @@ def restore(
     """Restore the whole cluster, or single apps, from a backup.
 
     The command restores the apps, settings and volumes in FILE, and waits until the apps are running. If it is
-    interrupted, run it again. To restore the inventory and the keys, use `mesosctl state import FILE`.
+    interrupted, run it again on the same machine, which skips the apps that it has filled. To restore the inventory and
+    the keys, use `mesosctl state import FILE`.
 
     With --app, only that app is restored. If the app no longer exists, it is created with its data and any secrets that
     are missing. If it exists, it keeps its definition, and gets the data from the backup only if you pass
@@ -451,7 +453,9 @@ def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
 def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
     """Yield a line for each saved volume, which says whether it will be used and what happens to existing data."""
     for volume in volumes:
-        if volume not in plan.filled:
+        if volume not in plan.filled and volume.app in plan.already_filled:
+            fate = f"will be skipped, because an unfinished restore of this backup has filled it; {HOW_TO_FILL_AGAIN}"
+        elif volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
         elif is_selected(volume.app, replaced):
             fate = click.style(

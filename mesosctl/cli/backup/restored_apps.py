@@ -37,6 +37,7 @@ from mesosctl.operations.recovery.apps.operation import (
 )
 from mesosctl.operations.recovery.apps.refill import RefillPlan
 from mesosctl.operations.recovery.apps.secrets import SecretState
+from mesosctl.operations.storage.fill_progress import HOW_TO_FILL_AGAIN
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.support.text import list_some, plural, printable
 
@@ -79,6 +80,8 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
         restored = [app.saved.id for app in plan.apps if app.comeback or app.refill]
         volumes = f", with {plural(len(plan.filled), 'volume')}" if plan.filled else ""
         echo(f"Restored {list_some(restored, 'in all')}{volumes}" if restored else "Restored what was missing")
+        if skipped := [app.saved.id for app in plan.apps if app.already_filled]:
+            echo(f"Skipped {list_some(skipped, 'in all')}, which the unfinished restore had already filled")
         for step in filter(None, map(_suggest_next_step, plan.apps)):
             echo(step)
         for name in plan.mismatched_secrets:
@@ -194,6 +197,8 @@ def _describe_existing_app(app: AppPlan) -> Iterator[str]:
 
     if app.refill:
         yield f"{id} exists, and will keep its definition"
+    elif app.already_filled:
+        yield f"{id} will be skipped, because an unfinished restore of this backup has filled it; {HOW_TO_FILL_AGAIN}"
     elif app.saved.instances:
         yield f"{id} exists, and will keep its definition and its data; for the backup's data, add --replace-volume"
     elif app.saved.lacks_data:
@@ -269,6 +274,7 @@ def _app_document(app: AppPlan) -> Fields:
     return {
         "id": app.saved.id,
         "change": change,
+        "already_filled": bool(app.already_filled),
         "obstacle": app.obstacle,
         "started_empty": app.loss is not None,
         "unavailable_hosts": sorted({instance.site.host for instance in without_volumes if instance.site}),

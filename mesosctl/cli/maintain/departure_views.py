@@ -17,6 +17,7 @@ from mesosctl.operations.access.agent_logins import RevokedSecrets, find_revoked
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.hosts.remove import Departure, Update
 from mesosctl.operations.hosts.replace import Succession
+from mesosctl.support.text import list_some
 
 
 @dataclass
@@ -31,7 +32,7 @@ class RemoveView(ClusterView[Departure, Outcome]):
         _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Departure, outcome: Outcome) -> None:
-        _show_kept_volumes(plan)
+        _show_kept_volumes(plan, self.cluster)
         _show_departed(self.cluster, self.host, f"{self.host} has been removed")
 
     def document(self, plan: Departure | None, outcome: Outcome | None) -> Fields:
@@ -59,7 +60,7 @@ class ReplaceView(ClusterView[Succession, Outcome]):
         _show_upgrade(plan.departure, self.cluster)
 
     def show_outcome(self, plan: Succession, outcome: Outcome) -> None:
-        _show_kept_volumes(plan.departure)
+        _show_kept_volumes(plan.departure, self.cluster)
         _show_departed(self.cluster, self.old, f"{plan.new.name} has replaced {self.old}")
 
     def document(self, plan: Succession | None, outcome: Outcome | None) -> Fields:
@@ -107,6 +108,7 @@ def _build_departure_document(plan: Departure, cluster: Cluster) -> Fields:
         "roles": sorted(plan.host.roles),
         "force": plan.force,
         "keeps_stopped": plan.keeps_stopped,
+        "stranded_apps": plan.stranded_apps,
         "zookeeper_members": list(plan.zookeeper_members),
         **build_moves_document(plan.moves),
         **build_holdings_document(plan.holdings),
@@ -129,6 +131,8 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
 
     if plan.force:
         echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
+        _show_danger_of_running_twice(plan)
+        _show_volume_folders(plan, cluster)
     else:
         data = "all logs and all other data" if plan.kept else "all data and logs"
         echo(f"  {name}: everything that mesosctl installed will be removed, with {data}")
@@ -136,6 +140,21 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
     _show_revocation(name, find_revoked_secrets(cluster, host))
     lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
     echo(f"  {cluster.path.name}: {name} will be deleted{lost}")
+
+
+def _show_danger_of_running_twice(plan: Departure) -> None:
+    """Tell the operator to switch a lost host off. Its agent keeps its tasks running while no master answers."""
+    apps = "its apps" if plan.stranded_apps is None else list_some(plan.stranded_apps, "in all")
+    danger = f"{apps} would run twice, and accept data in both places" if apps else "it keeps running whatever it ran"
+    echo(f"  switch {plan.host.name} off first: if it is only cut off, {danger}", escape=True)
+
+
+def _show_volume_folders(plan: Departure, cluster: Cluster) -> None:
+    """Print where a lost host has its volumes, whose data may be newer than any backup."""
+    if plan.force and plan.host.has(Role.AGENT) and (plan.volumes.losses or not plan.volumes.is_known):
+        agent = cluster.agent(plan.host)
+        folders = ", ".join([f"{agent.work_dir}/volumes/roles", *(disk.path for disk in agent.disks)])
+        echo(f"  if {plan.host.name} returns, copy its volumes before you reinstall it; they are in {folders}")
 
 
 def _show_restarts(plan: Update) -> None:
@@ -206,10 +225,11 @@ def _show_revocation(name: str, revoked: RevokedSecrets | None) -> None:
         echo(f"  {name} held secrets that other hosts also use; they will stay valid until `secure --rotate`")
 
 
-def _show_kept_volumes(plan: Departure) -> None:
+def _show_kept_volumes(plan: Departure, cluster: Cluster) -> None:
     """Print the volumes that could not be moved. Their data remain on the removed host."""
     if lines := list(format_kept_volumes(plan)):
         echo("\n" + "\n".join(lines))
+    _show_volume_folders(plan, cluster)
 
 
 def _show_departed(cluster: Cluster, name: str, result: str) -> None:

@@ -54,7 +54,7 @@ def remove(
     Everything that mesosctl installed on HOST is then deleted, including all data and logs. Only the data of volumes
     that cannot move are left there. Finally, HOST is deleted from the inventory.
 
-    If the command is interrupted, run it again. If HOST is lost for good, pass --force.
+    If the command is interrupted, run it again. If HOST is lost for good, switch it off and pass --force.
 
     \b
     Example:
@@ -102,8 +102,8 @@ def replace(
     confirmation. NEW joins the cluster first, and then OLD is removed as with `mesosctl remove`. If the command is
     interrupted, run it again.
 
-    If OLD is lost for good, pass --force. OLD is then not contacted. Its ZooKeeper server loses its vote, and NEW joins
-    with a new ZooKeeper id. If OLD ever comes back, the other hosts do not answer it.
+    If OLD is lost for good, switch it off and pass --force. OLD is then not contacted. Its ZooKeeper server loses its
+    vote, and NEW joins with a new ZooKeeper id. If OLD ever comes back, the other hosts do not answer it.
 
     \b
     Example:

@@ -11,7 +11,7 @@ from mesosctl.apps.operations.volume_plan import LossCause, VolumeLoss, VolumeMo
 from mesosctl.cli.output.tasks_and_volumes import describe_volume, format_deleted_volumes, format_volume_fate
 from mesosctl.inspection.doctor.lost_agents import format_restore_command
 from mesosctl.operations.hosts.remove import Departure
-from mesosctl.shared.marathon_model.answers.residents import advise_on_lost_volume
+from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.support.text import printable
 
 

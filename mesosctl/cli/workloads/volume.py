@@ -332,7 +332,7 @@ def restore(
 def start_empty(name: str, dry_run: bool, yes: bool, options: RunOptions, connection: ClusterConnection) -> ExitCode:
     """Start an instance that has lost its volume, without its data.
 
-    `mesosctl status` lists the instances that are kept stopped since their host was lost. Use this command for a
+    `mesosctl status` lists the instances that wait for a lost volume. Use this command if there is no backup, or for a
     replica that copies its data from the others. The app's other instances are not touched.
 
     \b

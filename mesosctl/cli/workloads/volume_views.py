@@ -26,6 +26,7 @@ from mesosctl.cli.output.transfer import describe_pause_length
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
+from mesosctl.operations.storage.fill_progress import HOW_TO_FILL_AGAIN
 from mesosctl.operations.storage.lost_volumes import EmptyStart
 from mesosctl.operations.storage.volume_transfer import ExportPlan, ImportPlan, Transferred
 from mesosctl.operations.storage.volumes import (
@@ -87,6 +88,9 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
         `plan.volume` is None if the app has no volume yet, and gets a new one.
         """
         into = describe_volume(plan.volume) if plan.volume else f"{plan.app}: a new volume"
+        if plan.is_already_filled:
+            echo(f"  {into} will be skipped, because an unfinished import of this file has filled it")
+            return
         echo(f"  {into} will be filled from {self.source}")
 
         # An orphan is a volume of this app that Marathon reserved under an earlier framework id. No instance can use it
@@ -107,6 +111,9 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
 
     def show_outcome(self, plan: ImportPlan, outcome: Transferred) -> None:
         """Print warnings about the tar file, its size and checksum, and how to start the app if it is not running."""
+        if plan.is_already_filled:
+            echo(f"The volume keeps its current data; {HOW_TO_FILL_AGAIN}")
+            return
         if not outcome.file.has_checksum:
             echo("warning: the file has no checksum, because `volume export` did not write it", err=True)
         # For safety, an import drops device files and clears set-ID bits.
@@ -127,6 +134,7 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
             "file": self.source,
             **_make_file_fields(outcome),
             "verified": outcome.file.has_checksum if outcome else None,
+            "already_filled": plan.is_already_filled,
             "disarmed": outcome.sanitized_files if outcome else None,
             **build_endangered_document(plan.endangered),
         }
@@ -214,6 +222,8 @@ class StartEmptyView(ClusterView[EmptyStart, Outcome]):
         for instance in plan.instances:
             when = " when the app is scaled up" if instance.suspended else ""
             echo(printable(f"  {instance.app}: {instance.id} will start with an empty volume{when}"))
+            if instance.site:
+                echo(printable(f"    all its volumes on {instance.site.host} will be given up"))
 
     def show_outcome(self, plan: EmptyStart, outcome: Outcome) -> None:
         echo(printable(f"No longer kept stopped. Next: mesosctl app show {plan.instances[0].app}"))

@@ -18,7 +18,7 @@ from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
 
-from mesosctl.engine.failure_causes import NO_SPACE
+from mesosctl.engine.failure_causes import NO_SPACE, REPAIR_DATA
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
@@ -40,7 +40,7 @@ from mesosctl.tasks.mesos.master import MastersHealth, MasterState
 from mesosctl.tasks.mesos.package import find_installed_runtime
 from mesosctl.tasks.safety_checks import authority, zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
-from mesosctl.tasks.zookeeper import divergence
+from mesosctl.tasks.zookeeper import divergence, outsiders
 from mesosctl.tasks.zookeeper.component import Ensemble, EnsembleVerdict
 from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_data
 
@@ -91,12 +91,15 @@ def diagnose(
     check_errors = [_retitle_refused_login(error, status) for error in _select_check_errors(findings)]
     outdated_secrets = list(_find_outdated_secrets(cluster, facts))
     incomplete_runtimes = list(_find_incomplete_runtimes(cluster, facts))
-    explained_hosts = _collect_hosts([*zookeeper_losses, *outdated_secrets, *incomplete_runtimes])
+    unreadable = [host.host for host in status.hosts if any(problem.fix == REPAIR_DATA for problem in host.problems)]
+    zookeeper_outsiders = list(outsiders.find_problems(cluster, facts, unreadable))
+    explained_hosts = _collect_hosts([*zookeeper_losses, *zookeeper_outsiders, *outdated_secrets, *incomplete_runtimes])
     certificate_causes = list(_check_declared_certificates(cluster, now))
 
     # First come the causes that can make services fail.
     causes = [
         *zookeeper_losses,
+        *zookeeper_outsiders,
         *check_errors,
         *outdated_secrets,
         *_check_ensemble_members(cluster, facts),

@@ -112,13 +112,15 @@ def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has
 
 def _format_advice(host: str, apps: Sequence[str] | None) -> str:
     """Return the advice for a lost host. `apps` are the apps with volumes on it, or None if that is unknown."""
-    opening = "start the host, or repair its network. If it is permanently lost"
+    opening = "start the host, or repair its network. If it is permanently lost, switch it off"
     remove = f"mesosctl remove {host} --force"
     if apps is None:
-        return f"{opening}, run `{remove} --keep-stopped`. Then restore from a backup any app that had a volume on it"
+        return (
+            f"{opening} and run `{remove} --keep-stopped`. Then restore from a backup any app that had a volume on it"
+        )
     if not apps:
-        return f"{opening}, run `{remove}`"
+        return f"{opening} and run `{remove}`"
     return (
-        f"{opening}, run `{remove} --keep-stopped`. Then restore the apps that had volumes on it "
+        f"{opening} and run `{remove} --keep-stopped`. Then restore the apps that had volumes on it "
         f"({list_some(apps, 'in all')}) from a backup: `{format_restore_command(apps, are_held=True)}`"
     )

@@ -29,6 +29,7 @@ from mesosctl.inspection.doctor import (
     lost_agents,
     overdue_backup,
     silent_faults,
+    stale_users,
     volume_findings,
     work_causes,
 )
@@ -185,6 +186,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes += docker_restarts.find_causes(run.facts, status.troubled_apps)
     # Neither must a certificate that only browsers see.
     causes += work_causes.find_expiring_marathon_certificates(cluster, status)
+    causes += merge_problems(stale_users.find_causes(cluster, run.facts))
 
     # Report apps that are kept stopped for a restore of their volumes, blocked jobs, and other clusters that use this
     # cluster's secrets.

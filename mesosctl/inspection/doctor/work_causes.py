@@ -21,6 +21,7 @@ from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
+from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
 from mesosctl.support.expiry import AUTHORITY, BROWSER, KEYSTORE
@@ -76,7 +77,8 @@ def find_apps_awaiting_agents(cluster: Cluster, status: ClusterStatus) -> Iterat
                 "drained-volume", "a drained agent holds a volume", (host,), apps, f"mesosctl undrain {host}"
             )
         elif host not in agents:
-            fix = f"if the host still has its data, add it to the inventory again; {_explain_giving_up_volume(apps[0])}"
+            ways_back = advise_on_lost_volume(apps[0].id, is_given_up=False)
+            fix = f"{ways_back}. To bring the host back, add it to the inventory again"
             yield _make_app_cause("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
 
     if awaiting_room and (hosts := list_drained_agents(status)):
@@ -177,8 +179,7 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
         hosts = tuple(sorted({host for app in apps for host in app.hosts}))
         match reason:
             case "volume":
-                giving_up = _explain_giving_up_volume(apps[0])
-                fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {giving_up}"
+                fix = advise_on_lost_volume(apps[0].id, is_given_up=False)
                 yield _make_app_cause("missing-volume", "an agent does not offer a volume", hosts, apps, fix)
             case "unreachable":
                 fix = _explain_reconnecting(hosts[0] if hosts else "HOST")
@@ -223,14 +224,6 @@ def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
         hosts = tuple(dict.fromkeys(job.host for job in jobs))
         ids = tuple(job.id for job in jobs)
         yield Problem(JOB_BLOCKED, hosts, _join_first_lines(lines), fix, title="jobs miss their runs", apps=ids)
-
-
-def _explain_giving_up_volume(app: Diagnosis) -> str:
-    """Return the end of a fix, beginning with "or", that says how to restart an app on an empty volume."""
-    if app.kind == "pod" or not app.hosts:
-        return f"or destroy {app.id} and run it again, with empty volumes"
-    request = f"/v2/apps{app.id}/tasks?wipe=true&host={app.hosts[0]}"
-    return f"or abandon the volume, and start the app on an empty one: mesosctl api -X DELETE '{request}'"
 
 
 def _explain_reconnecting(host: str) -> str:

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, field, replace
 from typing import Any
 
-from mesosctl.engine.failure_causes import NO_SPACE, make_crash_loop_error
+from mesosctl.engine.failure_causes import FINISH_RESTORE, NO_SPACE, make_crash_loop_error
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import render_script
@@ -48,6 +48,8 @@ from mesosctl.tasks.status import Health, HostStatus, ServiceState
 from mesosctl.transport.http import certificate_ends
 
 UNKNOWN_VERSION = "unknown version"
+_OFFER_SECONDS = 5
+"""How long an instance that restarts may wait until its volume is offered again."""
 
 
 @frozen(kw_only=True)
@@ -73,8 +75,16 @@ class ClusterStatus:
 
     @property
     def green(self) -> bool:
-        """Whether all is well: the cluster works, no certificate is about to expire, and `held_apps` is empty."""
-        return self.is_working and not self.expiring_certificate_kinds and not self.held_apps
+        """Whether all is well: the cluster works, no certificate is about to expire, and no app waits for data."""
+        return self.is_working and not (self.expiring_certificate_kinds or self.held_apps or self.misses_volumes)
+
+    @property
+    def misses_volumes(self) -> bool:
+        """Whether an app waits for a volume that no agent offers. A volume on a drained agent is not missing."""
+        masters = self.healths.get("masters")
+        drained = {*masters.drained, *masters.draining} if isinstance(masters, MastersHealth) else set()
+        waits = (app.waiting for app in self.troubled_apps if app.cause == "volume" and app.waiting)
+        return any(wait.seconds >= _OFFER_SECONDS and not drained.issuperset(wait.hosts) for wait in waits)
 
     @property
     def expiring_certificate_kinds(self) -> set[str]:
@@ -376,6 +386,9 @@ def _explain_exiting_service(host: str, service: str, log: Sequence[str]) -> Pro
 
     if error.cause == NO_SPACE:
         return replace(problem, title="full disk", fix=disks.FULL_DISK_FIX)
+    if error.fix == FINISH_RESTORE:
+        text = "ZooKeeper has only part of a backup, so the masters or Marathon refuse to start"
+        return replace(problem, id="unfinished-restore", text=text, title="a restore was interrupted")
     if any("Incompatible agent info" in line for line in log):
         fix = "`mesosctl bootstrap`, with the attributes, resources and port that it had before in the inventory"
         return replace(problem, title="agent refuses its configuration", fix=fix)

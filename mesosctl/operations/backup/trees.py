@@ -30,6 +30,7 @@ from mesosctl.inspection.status.disasters import ABANDONED_NODE
 from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
 from mesosctl.operations.backup.znodes import INTERNAL_ROOT, ZooKeeper
+from mesosctl.shared.unfinished_restore import UNFINISHED_RESTORE_MARK
 
 REGISTRY = "/registry"
 """The node that the bundled master and Marathon each read first.
@@ -37,7 +38,7 @@ REGISTRY = "/registry"
 Both programs refuse to start if this node contains anything but a number. Any other content is taken for the marker of
 an unknown storage format (see `mesosctl.runtime.stored_data`).
 """
-UNFINISHED_MARK = b"0 run `mesosctl restore` again, it was interrupted "
+UNFINISHED_MARK = f"0 {UNFINISHED_RESTORE_MARK} ".encode()
 """The content of the REGISTRY node during a restore. It is not a number, so the master and Marathon cannot start.
 
 The mark is followed by a JSON list with the names of the other programs' trees that are being written.

@@ -29,6 +29,7 @@ from mesosctl.operations.backup.saving import BackupWritten, SavePlan, record_on
 from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation
 from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.operations.storage.fill_progress import FillProgress
 from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
@@ -378,6 +379,10 @@ class SavedData:
     source: str = ""
     """The backup's name and time, for messages."""
 
+    def open_progress(self, context: ClusterReader) -> FillProgress:
+        """Return the record of what an unfinished restore of this backup has filled."""
+        return FillProgress(context.cluster, self.hold_reason)
+
     def size_of(self, volume: SavedVolume) -> int:
         """Return how many bytes a volume will take on a disk.
 
@@ -436,6 +441,8 @@ class SavedData:
         index = self.volumes.index(saved)
         size = self.streams.size(index)
         context.events.say(f"Filling {saved.app}: volume {name} on {volume.host}")
+        # What an unfinished import has put into this volume is about to be replaced.
+        self.open_progress(context).forget([volume.id])
         with closing(self.streams.read(index)) as chunks, self.meter(saved.app, size) as on_progress:
             fill_volume(context, volume, watch(count_bytes(chunks, on_progress)), is_trusted=True, size=size)
 

@@ -14,6 +14,7 @@ replace` uses the functions of this module too.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -79,6 +80,8 @@ class Departure(Update):
     """False if all volumes are given up, because the host is lost or the operator wants the volumes deleted."""
     keeps_stopped: bool = False
     """Whether the instances that lose their volumes stay stopped until they are restored."""
+    stranded_apps: Sequence[str] | None = None
+    """The apps and pods that Marathon last saw on a lost host, where they may still run. None if that is unknown."""
 
     @property
     def kept(self) -> list[KeptVolume]:
@@ -135,13 +138,22 @@ class Remove(Operation[Departure, Outcome]):
         plan = plan_departure(
             context, self.host, force=self.force, delete_volumes=self.delete_volumes, inventory=self.inventory
         )
-        return self.add_holds(plan, context)
+        return self.add_lost_host(plan, context) if self.force else plan
 
-    def add_holds(self, plan: Departure, context: ClusterReader) -> Departure:
-        """Return the plan with `keeps_stopped` as requested. Raises RefusedError if Marathon cannot do that."""
+    def add_lost_host(self, plan: Departure, context: ClusterReader) -> Departure:
+        """Return the plan with what only a lost host needs: its apps, `keeps_stopped`, and a question about its power.
+
+        Raises RefusedError if Marathon cannot keep instances stopped.
+        """
         if self.keeps_stopped:
             lost_volumes.require_holding_leader(context, self.host, plan.volumes)
-        return replace(plan, keeps_stopped=self.keeps_stopped)
+        return replace(
+            plan,
+            question=f"Is {self.host.name} switched off? To continue, type off",
+            answer="off",
+            keeps_stopped=self.keeps_stopped,
+            stranded_apps=_list_stranded_apps(context, self.host, plan.volumes),
+        )
 
     def impact(self, plan: Departure, context: ClusterReader) -> Impact:
         return Impact(desired_cluster=context.cluster, leaving=[plan.host.name], interrupted=plan.interrupted)
@@ -241,6 +253,20 @@ def plan_departure(
         upgrade=plan_implicit_upgrade(remaining_context, remaining_dry_run),
         dry_runs=[*plan.dry_runs, remaining_dry_run],
     )
+
+
+def _list_stranded_apps(context: ClusterReader, host: Host, volumes: VolumePlan) -> list[str] | None:
+    """Return the apps and pods that have an instance on a lost host, or None if Marathon cannot be asked."""
+    if not host.has(Role.AGENT):
+        return []
+    if not volumes.is_known:
+        return None
+    hostnames = volume_moves.list_agent_hostnames(context.cluster, host)
+    with suppress(MesosctlError), open_drain(context, host) as drain:
+        apps = drain.read_workloads().items()
+        placed = {id for id, app in apps if any(instance.host in hostnames for instance in app.placed)}
+        return sorted(placed | volumes.lost_apps)
+    return None
 
 
 def dry_run_inventory(context: ClusterReader) -> Report:
@@ -374,7 +400,7 @@ def give_up_or_warn(context: ClusterWriter, host: Host, agent_hostnames: Collect
     except MesosctlError as error:
         context.events.warn(
             f"Marathon was not told that the volumes of {host.name} are gone: {error.what}. If an app waits for one: "
-            f"mesosctl api -X DELETE '/v2/apps/APP/tasks?host={host.name}&wipe=true'"
+            "`mesosctl doctor` lists the ways to get its data back"
         )
 
 

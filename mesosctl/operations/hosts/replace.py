@@ -88,20 +88,26 @@ class Replace(Operation[Succession, Outcome]):
             departure = remove.Departure(
                 host=old, force=True, inventory=text, zookeeper_members=members, volumes=volumes
             )
-            departure = self._removal.add_holds(departure, context)
+            departure = self._removal.add_lost_host(departure, context)
         else:
             departure = self._plan_departure(context, new, text)
         departure = replace(
             departure, upgrade=departure.upgrade or upgrade, dry_runs=[joining_dry_run, *departure.dry_runs]
         )
 
-        question = f"Replace {old.name} by {new.name}?"
+        question = departure.question if force else f"Replace {old.name} by {new.name}?"
         changes = [
             PlannedRun(context_with_new_host, workflow.build_bootstrap_steps(context_with_new_host.limit)),
             *departure.changes,
         ]
         return Succession(
-            question=question, changes=changes, new=new, host_keys=untrusted_keys, inventory=text, departure=departure
+            question=question,
+            answer=departure.answer,
+            changes=changes,
+            new=new,
+            host_keys=untrusted_keys,
+            inventory=text,
+            departure=departure,
         )
 
     def impact(self, plan: Succession, context: ClusterReader) -> Impact:

@@ -134,7 +134,8 @@ def _require_minority(context: ClusterReader) -> Minority:
     refuse(disasters.diagnose(cluster, facts, context.unreachable))
     raise RefusedError(
         "ZooKeeper does not need empty servers to regain its quorum; nothing was changed",
-        fix="`mesosctl bootstrap` sets up a reinstalled server, and `mesosctl start-cluster` starts stopped ones",
+        fix="`mesosctl bootstrap` sets up a reinstalled server, and `mesosctl start-cluster` starts stopped ones. "
+        "`mesosctl doctor` explains a server that does not rejoin",
     )
 
 

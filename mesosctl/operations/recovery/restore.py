@@ -117,6 +117,8 @@ class RestorePlan(Plan):
     """
     migration: outgrowing.AdaptedBackup | None = None
     """The backup as adapted for another Mesos, or None if the cluster needs no such adaptation."""
+    already_filled: Collection[str] = ()
+    """The apps that keep their data in spite of `--replace-volume`, because an unfinished restore has filled them."""
 
     def trash_keeps_replaced(self, app: str) -> bool:
         """Whether the disks of an app's volumes have room for both the restored data and the old contents."""
@@ -225,7 +227,9 @@ class Restore(Operation[RestorePlan, Restored]):
             outgrowing.require_empty(context.cluster, present)
 
         workloads = orphaned_workloads.gather_workloads(context)
-        restored_data = self._fit_to_cluster(backup, present, workloads)
+        progress = self.saved.open_progress(context).read() if self.saved else {}
+        already_filled = [app for app, entry in progress.items() if entry.filled and is_selected(app, self.replaced)]
+        restored_data = self._fit_to_cluster(backup, present, workloads, already_filled)
         framework_id = trees.choose_framework_id(restored_data, present, workloads.summary)
         agent_losses = orphaned_workloads.compute_losses(
             context, workloads, restored_data, framework_id, former=trees.find_framework_id(present)
@@ -256,6 +260,7 @@ class Restore(Operation[RestorePlan, Restored]):
             fills=self._plan_fills(context.cluster, restored_data),
             places=instances.list_hosts_by_app(restored_data),
             previous=list(self._list_set_aside_paths(context.cluster, restored_data, workloads)),
+            already_filled=already_filled,
             migration=migration,
         )
 
@@ -278,17 +283,20 @@ class Restore(Operation[RestorePlan, Restored]):
             if volume.id in replaced_ids and (path := locate_previous_contents(cluster, volume)):
                 yield volume.host, path
 
-    def _fit_to_cluster(self, backup: Data, present: Data, workloads: Workloads) -> Data:
+    def _fit_to_cluster(
+        self, backup: Data, present: Data, workloads: Workloads, already_filled: Collection[str]
+    ) -> Data:
         """Return the backup's data, changed so that each instance uses the volumes that it has in the cluster now.
 
-        Instances whose volumes are to be filled are marked as held.
+        Instances whose volumes are to be filled are marked as held. The apps in `already_filled` keep their data.
         """
         filling = instances.Filling()
         if self.saved:
+            replaceable = (volume for volume in self.saved.volumes if volume.app not in already_filled)
             filling = instances.Filling(
                 reason=self.saved.hold_reason,
                 saved={volume.instance for volume in self.saved.volumes},
-                replaced={volume.instance for volume in self.saved.volumes if is_selected(volume.app, self.replaced)},
+                replaced={volume.instance for volume in replaceable if is_selected(volume.app, self.replaced)},
             )
         return instances.fit_instances(backup, present, workloads.summary, filling)
 
@@ -337,7 +345,7 @@ class Restore(Operation[RestorePlan, Restored]):
             run_steps(context, services.make_start_steps(), NOT_FILLED)
         else:
             apps_with_empty_volume = self._restore_state(plan, context)
-        self._fill_volumes(context)
+        self._fill_volumes(plan, context)
 
         # An instance on a drained agent may be unable to start, so `await_tasks` needs to know each app's drained
         # hosts.
@@ -352,6 +360,8 @@ class Restore(Operation[RestorePlan, Restored]):
                 context.events.say,
                 drained=drained_by_app,
             )
+        if self.saved:
+            self.saved.open_progress(context).forget({volume.app for volume in self.saved.volumes})
         return Restored(empty_volumes=apps_with_empty_volume, filled=plan.filled)
 
     def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> list[str]:
@@ -373,7 +383,7 @@ class Restore(Operation[RestorePlan, Restored]):
         orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
 
         with _open_for_writing(context, "Marathon's state") as zookeeper:
-            data = self._fit_to_cluster(backup, trees.read_all(zookeeper, cluster), plan.workloads)
+            data = self._fit_to_cluster(backup, trees.read_all(zookeeper, cluster), plan.workloads, plan.already_filled)
             empty_apps = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
         if empty_apps:
             context.events.say(
@@ -385,10 +395,14 @@ class Restore(Operation[RestorePlan, Restored]):
         orphaned_workloads.await_release(context, plan.losses)
         return empty_apps
 
-    def _fill_volumes(self, context: ClusterWriter) -> None:
+    def _fill_volumes(self, plan: RestorePlan, context: ClusterWriter) -> None:
         if not self.saved:
             return
         try:
+            # This can be noted in advance, because each instance stays held until it is filled.
+            for app in {volume.app for volume in plan.filled}:
+                filled = {volume.instance for volume in self.saved.volumes if volume.app == app}
+                self.saved.open_progress(context).note([app], filled)
             self.saved.fill(context)
         except BaseException:
             context.events.warn(f"\n{NOT_FILLED}")

@@ -10,13 +10,16 @@ from dataclasses import dataclass
 
 from mesosctl.apps.inspection.lookup import absolute
 from mesosctl.apps.operations.volume_plan import VolumePlan
-from mesosctl.clients.residents import Residents
+from mesosctl.clients.residents import Residents, select_bound_to
 from mesosctl.errors import RefusedError
 from mesosctl.inspection.doctor.lost_agents import format_restore_command
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
+from mesosctl.operations.storage.volume_moves import list_agent_hostnames
+from mesosctl.operations.storage.volume_users import VolumeUsers
+from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
 from mesosctl.support.text import plural
 from mesosctl.tasks.mesos.package import find_runtime_version, parse_runtime_version
@@ -56,8 +59,24 @@ def require_holding_servers(context: ClusterReader) -> None:
 
 def select_held(residents: Collection[Resident], name: str) -> list[Resident]:
     """Return the instances that await a restore, and whose own id or app is `name`."""
-    named = (resident for resident in residents if name == resident.id or absolute(name) == resident.app)
-    return [resident for resident in named if resident.awaits_restore]
+    return [resident for resident in _select_named(residents, name) if resident.awaits_restore]
+
+
+def _select_named(residents: Collection[Resident], name: str) -> list[Resident]:
+    return [resident for resident in residents if name == resident.id or absolute(name) == resident.app]
+
+
+def _find_without_volumes(context: ClusterReader, residents: Sequence[Resident]) -> list[Resident]:
+    """Return those instances whose volumes no agent has. Raises RefusedError if a silent agent may have them."""
+    idle = [resident for resident in residents if (resident.stopped or resident.unreachable) and not resident.held_for]
+    users = VolumeUsers(measure_holdings(context) if idle else ())
+    lost = list(filter(users.lacks_volumes, idle))
+    silent = [context.cluster.host(agent.host) for agent in users.holdings if agent.error]
+    for host in silent:
+        if select_bound_to(lost, list_agent_hostnames(context.cluster, host)):
+            fix = f"bring it back. If it is permanently lost: mesosctl remove {host.name} --force --keep-stopped"
+            raise RefusedError("its agent does not answer, and may still have the volume", where=host.name, fix=fix)
+    return lost
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,7 +86,7 @@ class EmptyStart(Plan):
 
 @dataclass
 class StartEmpty(Operation[EmptyStart, Outcome]):
-    """The operation that lets held instances start with empty volumes. `name` is the id of an app or an instance."""
+    """The operation that lets instances start without their lost volumes. `name` is an app's or an instance's id."""
 
     name: str
     action = "volume start-empty"
@@ -77,7 +96,8 @@ class StartEmpty(Operation[EmptyStart, Outcome]):
 
     def plan(self, context: ClusterReader) -> EmptyStart:
         with context.apis() as apis:
-            held = select_held(Residents(apis.marathon).list(), self.name)
+            named = _select_named(Residents(apis.marathon).list(), self.name)
+        held = select_held(named, self.name) or _find_without_volumes(context, named)
         if not held:
             raise RefusedError(f"{self.name} is not waiting for a lost volume", fix="`mesosctl status` lists what is")
         return EmptyStart(question=f"Start {plural(len(held), 'instance')} without data?", instances=held)
@@ -87,9 +107,12 @@ class StartEmpty(Operation[EmptyStart, Outcome]):
             residents = Residents(apis.marathon)
             for planned in plan.instances:
                 instance = residents.get(planned.id)
+                # The volume may have come back while the operator was reading the plan.
+                if not (planned.awaits_restore or _find_without_volumes(context, [instance])):
+                    raise RefusedError(f"{instance.id} no longer waits for its volume", fix="mesosctl status")
                 context.record_change(f"{instance.id} started empty")
                 # An interrupted restore may have filled only some of the instance's new volumes.
-                if instance.awaits_restore and instance.site:
+                if instance.site and (instance.awaits_restore or not planned.awaits_restore):
                     residents.give_up(instance.id, instance.site.host, holds=True)
                 residents.release(instance.id, LOST_VOLUME_HOLD)
         return Outcome()

@@ -26,6 +26,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage import fill_cost, volume_file
 from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill
+from mesosctl.operations.storage.fill_progress import FillProgress
 from mesosctl.operations.storage.lost_volumes import select_held
 from mesosctl.operations.storage.volume_data import (
     Meter,
@@ -39,8 +40,9 @@ from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarT
 from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, Pause, VolumeReader
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings, require_all_agents_answered, volume_name
+from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.shared.marathon_model import parse_app, parse_pod
-from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident, advise_on_lost_volume
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes
 from mesosctl.shared.marathon_model.volume_names import volume_name_for
 
@@ -229,6 +231,10 @@ class ImportPlan(Plan):
     """The app's definition. Set only if the app gets a new volume."""
     endangered: Sequence[EndangeredEntry] = ()
     """The entries of the trash that may be deleted to make room for the new data."""
+    trash: tuple[str, ...] = ()
+    """The ids of the trash entries that hold earlier contents of `volume`."""
+    is_already_filled: bool = False
+    """Whether an unfinished import of the same file has filled the volume, which may have newer data by now."""
 
 
 @dataclass(kw_only=True)
@@ -239,6 +245,10 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     source: TarSource
     meter: Meter = show_no_progress
     action = "volume import"
+    when_interrupted = (
+        "The import may be complete. If you repeat it with the same file, a filled volume is skipped. Data from a pipe "
+        "would replace the volume's contents again, so look at the app first."
+    )
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return ()
@@ -265,10 +275,26 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             plan = self._plan_existing(volume, volume_users, context)
         self.source.verify()
 
+        if volume := plan.volume:
+            trash = (entry for agent in volume_users.holdings for entry in agent.trash)
+            plan = replace(plan, trash=tuple(entry.entry for entry in trash if entry.id == volume.id))
+            if self._was_filled(volume, plan.trash, context):
+                return ImportPlan(app=plan.app, volume=volume, instance=plan.instance, is_already_filled=True)
+
         plan = replace(plan, size=self.source.summary.size if self.source.summary else None)
         return replace(
             plan, endangered=fill_cost.estimate([_describe_fill(plan, context)], volume_users.holdings).endangered
         )
+
+    def _open_progress(self, context: ClusterReader) -> FillProgress:
+        """Return the record of an unfinished import of this file. A pipe has no checksum until it has been read."""
+        return FillProgress(context.cluster, self.source.summary.sha256 if self.source.summary else "")
+
+    def _was_filled(self, volume: StoredVolume, trash: Sequence[str], context: ClusterReader) -> bool:
+        """Return whether an unfinished import of this file has filled the volume, whose trash entries are `trash`."""
+        entry = self._open_progress(context).read().get(volume.id) if self.source.summary else None
+        # The agent may have replaced the data although its answer never arrived.
+        return entry is not None and bool(entry.filled or (entry.trash is not None and set(trash) - set(entry.trash)))
 
     def _plan_for_held(self, held: Sequence[Resident], context: ClusterReader) -> ImportPlan:
         """Plan an import into an instance that has lost its volume."""
@@ -348,11 +374,19 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def apply(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
         """Import the data while the volume's instance is stopped, and then wait until the instance is ready again."""
         if plan.volume is None:
-            return self._fill_held(plan.instance, context) if plan.instance else self._fill_new(plan, context)
+            transferred = self._fill_held(plan.instance, context) if plan.instance else self._fill_new(plan, context)
+        elif plan.is_already_filled and self.source.summary:
+            transferred = Transferred(volume=plan.volume, file=self.source.summary)
+        else:
+            transferred = self._fill_existing(plan, plan.volume, context)
+        self._open_progress(context).forget([transferred.volume.id])
+        return transferred
 
+    def _fill_existing(self, plan: ImportPlan, volume: StoredVolume, context: ClusterWriter) -> Transferred:
+        self._open_progress(context).note([volume.id], trash=plan.trash)
         pauses = Pauses(context)
-        with pauses.keep_stopped(plan.instance, [plan.volume]):
-            transferred = self._fill(plan.volume, context)
+        with pauses.keep_stopped(plan.instance, [volume]):
+            transferred = self._fill(volume, context)
             if plan.instance:
                 with context.apis() as apis:
                     Residents(apis.marathon).note_filled(plan.instance.id)
@@ -412,6 +446,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         except RefusedError as error:
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
         assert self.source.summary
+        self._open_progress(context).note([volume.id], [volume.id])
         return Transferred(volume=volume, file=self.source.summary, sanitized_files=filled.sanitized_files)
 
 

@@ -74,9 +74,12 @@ class VolumeUsers:
         return None
 
     def lacks_volumes(self, resident: Resident) -> bool:
-        """Return whether an instance has volumes, but no agent reports any of them. Its host may be down."""
+        """Return whether an instance has a volume that no agent reports. Its host may be down, or its folder lost."""
         reported = {volume.id for agent in self.holdings for volume in agent.volumes}
-        return resident.site is not None and reported.isdisjoint(volume.id for volume in resident.site.volumes)
+        volumes = resident.site.volumes if resident.site else ()
+        missing = [volume for volume in volumes if volume.id not in reported]
+        # An added volume that could not be created has no size, and has never had data.
+        return any(volume.size or len(missing) == len(volumes) for volume in missing)
 
     def find_apps_being_restored(self) -> set[str]:
         """Return the ids of the apps and pods whose volumes a `restore --app` has not finished restoring."""

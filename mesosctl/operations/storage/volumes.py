@@ -22,6 +22,7 @@ from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage import mounted_folders
+from mesosctl.operations.storage.fill_progress import FillProgress
 from mesosctl.problems.refusals import refuse
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import host_list, plural
@@ -58,6 +59,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     replace: bool = False
     next_volume: bool = False
     action = "volume restore"
+    when_interrupted = "The data may be restored. See `mesosctl volume list` first: repeating this could undo it."
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
         # The runner locks the hosts that are returned here. No lock is needed, because the agent checks and changes a
@@ -93,6 +95,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         with context.apis() as apis:
             if plan.volume:
                 apis.trash().restore(entry, plan.volume)
+                # The volume no longer has the data of an unfinished restore or import.
+                FillProgress(context.cluster, "").forget([plan.app, plan.volume.id])
             else:
                 apis.trash().claim(entry, plan.claim)
         target = plan.volume.id if plan.volume else f"the next volume {plan.claim}"

@@ -1,6 +1,7 @@
 """Declares the ids of problems with apps, pods, jobs and their volumes."""
 
 from mesosctl.problems.ids import IdKind, declare
+from mesosctl.shared.lost_data import advise_on_lost_volume
 
 IDS = (
     declare(
@@ -128,8 +129,8 @@ IDS = (
         "lost-volume",
         meaning="An app cannot start, because its persistent volume is on a host that is not an agent in the "
         "inventory.",
-        advice="If the host still has the data, add it to `agents` again and run `mesosctl bootstrap`. Otherwise the "
-        "message has a command that abandons the volume, so that the app starts with an empty one.",
+        advice="If the host still has the data, add it to `agents` again and run `mesosctl bootstrap`. Otherwise "
+        "proceed as for `missing-volume`.",
     ),
     declare(
         IdKind.CAUSE,
@@ -144,9 +145,7 @@ IDS = (
         "missing-volume",
         meaning="An app cannot start, because the agent that should have its persistent volume no longer reports that "
         "volume.",
-        advice="Run `mesosctl volume list` to see whether the volume is in the agent's trash, from which `mesosctl "
-        "volume restore` brings it back. Otherwise the message has a command that lets the app start with an empty "
-        "volume.",
+        advice=f"First {advise_on_lost_volume('APP', is_given_up=False)}.",
     ),
     declare(
         IdKind.CAUSE,
@@ -179,6 +178,12 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "stale-users",
+        meaning="A host has missed a change of the users, so it may accept a removed one.",
+        advice="Run `mesosctl bootstrap`.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "secrets-off",
         meaning="An app cannot start, because it needs a secret and the cluster has secrets turned off.",
         advice="Set `marathon.secrets: true` in the inventory, and run `mesosctl bootstrap`.",
@@ -189,7 +194,7 @@ IDS = (
         meaning="A mesosctl command, such as `restore`, is keeping an instance stopped while it reads or replaces the "
         "instance's volume. Or the volume was lost with its host, and the instance waits for a restore.",
         advice="Wait for that command to finish. If it was interrupted, run the same command again. For a lost volume, "
-        "run `mesosctl restore FILE --app APP`, or `mesosctl volume start-empty APP`.",
+        f"{advise_on_lost_volume('APP')}.",
     ),
     declare(
         IdKind.CAUSE,

@@ -153,6 +153,24 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "zookeeper-damaged",
+        meaning="One ZooKeeper server cannot read its data. The others have a quorum.",
+        advice="Run the commands in the message. They move its data aside, and copy the quorum's.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "zookeeper-newer",
+        meaning="A ZooKeeper server stays outside the quorum, because its data are newer.",
+        advice="Restart no server. Run the commands in the message, which keep the newer data.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "unfinished-restore",
+        meaning="An interrupted restore keeps the masters or Marathon from starting.",
+        advice="Repeat `mesosctl restore FILE`.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "no-session",
         meaning="A ZooKeeper server reports that it is working, but does not serve clients. Masters and Marathon "
         "cannot use that server.",

@@ -17,7 +17,8 @@ from mesosctl.model.distribution import Capability
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
-from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
+from mesosctl.shared.lost_data import advise_on_lost_volume
+from mesosctl.shared.marathon_model.answers.set_aside import FOLDER_MISSING, RESOURCE, SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import MAX_LISTED_NAMES, printable
 from mesosctl.tasks import memory
@@ -194,8 +195,13 @@ def _find_problems(state: AgentState) -> Iterator[Problem]:
             )
             yield Problem(TOO_SMALL, (), printable(f"{item.id}: {item.reason}"), fix, title="the agent has shrunk")
 
-    fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
-    yield from set_aside.make_problems((item for item in state.set_aside if item.kind != RESOURCE), lambda item: fix)
+    yield from set_aside.make_problems((item for item in state.set_aside if item.kind != RESOURCE), _advise_on_volume)
+
+
+def _advise_on_volume(item: SetAside) -> str:
+    if item.reason.startswith(FOLDER_MISSING):
+        return advise_on_lost_volume("APP", is_given_up=False)
+    return "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
 
 
 def find_memory_warnings(hosts: Iterable[HostStatus]) -> Iterator[Problem]:

@@ -28,8 +28,18 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         return
 
     what = f"this inventory would lift the block of the lost host {', '.join(lifted)}, and looks outdated: {evidence}"
-    fix = "get the current inventory, for example with `git pull`. Lift the block only after a reinstall or a reset"
+    fix = f"{advise_updating_inventory(cluster, facts)}. Lift the block only after a reinstall or a reset"
     yield Problem(LOST_HOSTS, (), what, fix, may_be_accepted=True)
+
+
+def advise_updating_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
+    """Return the advice for an outdated inventory, with the current hosts. An old backup may be its only copy."""
+    advice = "get the current inventory, for example with `git pull`"
+    if not (cluster.record and cluster.record.members):
+        return advice
+    hosts = ", ".join(f"{host.name}={host.address} ({' '.join(host.roles)})" for host in cluster.record.members)
+    blocked = ", ".join(sorted({address for host in facts.values() for address in host.record.lost_hosts}))
+    return f"{advice}, or enter the cluster's hosts: {hosts}" + (f", and `lost_hosts: [{blocked}]`" if blocked else "")
 
 
 def _explain_why_outdated(cluster: Cluster, facts: Mapping[str, Facts], lifted: list[str]) -> str:

@@ -19,6 +19,7 @@ from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.record import cache, members, recall
+from mesosctl.tasks.safety_checks.lost_hosts import advise_updating_inventory
 
 AGENT_REMOVED = "agent-removed"
 SERVER_REMOVED = "server-removed"
@@ -67,10 +68,10 @@ def find_refusals(
         if remaining_work or change:
             reasons = ". ".join(filter(None, (remaining_work, str(change or ""))))
             is_unreachable = member.name not in unlisted_facts
-            yield replace(
-                make_removed_member_refusal(cluster, member, reasons, is_lost=is_unreachable),
-                may_be_accepted=may_be_accepted,
-            )
+            # If somebody else has added the member, the inventory is probably old.
+            update = advise_updating_inventory(cluster, facts) if change else ""
+            refusal = make_removed_member_refusal(cluster, member, reasons, is_lost=is_unreachable, update=update)
+            yield replace(refusal, may_be_accepted=may_be_accepted)
 
     # The remaining changes of other people that this inventory would undo.
     for change in undone_by_address.values():
@@ -79,7 +80,7 @@ def find_refusals(
         has_moved = not change.after and any(member.name == change.name for member in cluster.record.members)
         description = f"{change.author.user} changed its name or address in the inventory" if has_moved else str(change)
         what = f"{description}, and this inventory would undo that"
-        fix = "get the current inventory, for example with `git pull`"
+        fix = advise_updating_inventory(cluster, facts)
         yield Problem(OLD_INVENTORY, (change.name,), what, fix, may_be_accepted=True)
 
 
@@ -101,11 +102,14 @@ def check_new_servers_reachable(cluster: Cluster, unreachable: Mapping[str, Host
             yield Problem(SERVER_UNREACHED, (host.name,), what, fix, may_be_accepted=True)
 
 
-def make_removed_member_refusal(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:
+def make_removed_member_refusal(
+    cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False, update: str = ""
+) -> Problem:
     """Return the refusal for a member that was simply deleted from the inventory.
 
     The advice is `mesosctl replace` if the inventory has a new host with the member's roles, and otherwise `mesosctl
-    remove`. `is_lost` says that the member did not answer, and adds advice about `--force`.
+    remove`. `is_lost` says that the member did not answer, and adds advice about `--force`. `update` says how to
+    bring the inventory up to date.
     """
     recorded = cluster.record.roles if cluster.record else {}
     candidates = [host for host in cluster.hosts if host.entry not in recorded and host.roles >= set(member.roles)]
@@ -117,7 +121,7 @@ def make_removed_member_refusal(cluster: Cluster, member: Member, reason: str, *
         successor = "=".join(dict.fromkeys((candidates[0].name, candidates[0].entry)))
         command = f"mesosctl replace {member.name} {successor}"
 
-    fix = f"if this inventory is out of date, get the current one. To take the host out: {command}"
+    fix = f"if this inventory is out of date, {update or 'get the current one'}. To take the host out: {command}"
     if is_lost:
         fix += f". If it is permanently lost: {command} --force"
 

@@ -42,7 +42,7 @@ def find_problems(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             "zookeeper-diverged",
             suspects,
             f"the servers have different numbers of nodes after the same transaction: {counts}",
-            _explain_repair(suspects, facts.get(suspects[0], leader), zxid)
+            explain_repair(suspects, facts.get(suspects[0], leader), zxid)
             if has_majority
             else "no majority agrees. Restart no server, and run `mesosctl doctor` when all are up. "
             "`zkCli.sh ls -R /` lists a server's nodes",
@@ -50,13 +50,18 @@ def find_problems(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         )
 
 
-def _explain_repair(names: Sequence[str], facts: Facts, zxid: str) -> str:
+def explain_repair(names: Sequence[str], facts: Facts, label: str) -> str:
     """Return the commands that let servers rejoin empty. All stop before any starts, so none can copy from another."""
+    command = format_moving_aside(names, facts, label)
+    return f"set the data aside, and copy the majority's: `{command}`, then `mesosctl start-cluster --limit zookeeper`"
+
+
+def format_moving_aside(names: Sequence[str], facts: Facts, label: str) -> str:
+    """Return the command that stops these servers, and renames their data to `before-recovery-LABEL`."""
     server = facts.zookeeper
     stop = "systemctl stop zookeeper" if facts.init == "systemd" else "/etc/init.d/zookeeper stop"
     moves = [
-        shlex.join(["mv", "-T", f"{folder}/version-2", f"{folder}/before-recovery-{zxid}"])
+        shlex.join(["mv", "-T", f"{folder}/version-2", f"{folder}/before-recovery-{label}"])
         for folder in dict.fromkeys((server.data_dir, server.log_dir))
     ]
-    command = shlex.join(["mesosctl", "exec", "--limit", ",".join(names), " && ".join([stop, *moves])])
-    return f"set the data aside, and copy the majority's: `{command}`, then `mesosctl start-cluster --limit zookeeper`"
+    return shlex.join(["mesosctl", "exec", "--limit", ",".join(names), " && ".join([stop, *moves])])

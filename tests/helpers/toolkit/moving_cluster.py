@@ -42,6 +42,7 @@ class Fault(StrEnum):
     KILL = "kill"
     """Nothing that the command tries afterwards arrives."""
     ELECTION = "election"
+    ERROR = "error"
 
 
 class Killed(BaseException):
@@ -177,6 +178,8 @@ class MovingCluster:
             if fault is Fault.ELECTION:
                 self.elect()
                 return Unavailable("no leader")
+            if fault is Fault.ERROR:
+                raise MesosctlError("injected error")
             self.is_killed = fault is Fault.KILL
             raise Killed if self.is_killed else KeyboardInterrupt
         return None

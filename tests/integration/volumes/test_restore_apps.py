@@ -333,3 +333,25 @@ def test_on_a_rather_full_disk_each_plan_names_the_entry_that_the_agent_then_del
                 command, input="", cwd=site.folder, env=site.environment, capture_output=True, text=True, check=False
             )
             assert "/newer/db: trashed volume" in piped.stdout, piped.stderr
+
+
+@pytest.mark.parametrize("way_back", ["folder", "backup", "empty"])
+def test_an_app_whose_folder_is_lost_does_not_start_until_it_gets_data(cluster: Site, way_back: str) -> None:
+    cluster.apply(database("/lost/db", container={"type": "MESOS", "volumes": VOLUMES}, backoffSeconds=1))
+    cluster.write("/lost/db", "saved")
+    cluster.run("backup lost.backup --volumes")
+    (volume,) = cluster.volumes("/lost/db")
+    away = volume.rename(cluster.folder / f"away-{way_back}")
+    cluster.marathon.request("DELETE", "/v2/apps/lost/db/tasks")
+    cluster.marathon.until(lambda: "its folder is missing" in str(cluster.app("/lost/db").get("lastTaskFailure")))
+    assert not volume.exists()
+
+    if way_back == "folder":
+        away.rename(volume)
+    elif way_back == "backup":
+        cluster.run("restore lost.backup --app /lost/db --replace-volume", ExitCode.REFUSED)
+        cluster.run("restore lost.backup --app /lost/db --replace-volume --accept lost-volumes")
+    else:
+        cluster.run("volume start-empty /lost/db --yes")
+    cluster.marathon.until(lambda: cluster.tasks("/lost/db") and (cluster.volumes("/lost/db")[0] / "starts").exists())
+    assert cluster.last_starts("/lost/db") == ["" if way_back == "empty" else "saved"]

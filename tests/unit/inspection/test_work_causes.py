@@ -13,6 +13,7 @@ from pathlib import Path
 
 import click
 import pytest
+from msgspec import structs
 
 from mesosctl.cli.diagnose import doctor
 from mesosctl.cli.output.health_lines import format_expiry_notices, format_troubled_apps
@@ -42,6 +43,7 @@ from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.monitoring import service as monitoring
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper import session
+from tests.helpers.repository.advice import commands_in
 
 AGENT = Host(name="a1", address="10.0.0.9", roles=frozenset({Role.AGENT}))
 SERVER = Host(name="z1", address="10.0.0.1", roles=frozenset({Role.ZOOKEEPER, Role.MONITORING}), zookeeper_id=1)
@@ -346,3 +348,24 @@ def test_doctor_does_not_end_with_healthy_below_an_app_in_trouble():
     assert click.unstyle(doctor.format_conclusion(troubled)) == (
         "1 app in trouble, but no fault in the cluster; see mesosctl app show /web"
     )
+
+
+@pytest.mark.parametrize(
+    ("cause", "seconds", "drained", "is_missing"),
+    [("volume", 60, (), True), ("volume", 1, (), False), ("volume", 60, ("a1",), False), ("resources", 60, (), False)],
+)
+def test_an_app_that_waits_for_a_lost_volume_makes_status_fail(monkeypatch, cause, seconds, drained, is_missing):
+    monkeypatch.setattr(ClusterStatus, "is_working", True)
+    app = waits(cause, "a1")
+    app = structs.replace(app, waiting=structs.replace(app.waiting, seconds=seconds))
+    assert status_with(app, drained=drained).green != is_missing
+
+
+def test_the_advice_for_a_missing_volume_begins_with_the_least_destructive_way():
+    (cause,) = work_causes.find_stuck_apps(CLUSTER, status_with(waits("volume", "a1")))
+    assert cause.fix.startswith("bring its host or disk back")
+    assert [words[:2] for words in commands_in(cause.fix)] == [
+        ["volume", "list"],
+        ["restore", "FILE"],
+        ["volume", "start-empty"],
+    ]

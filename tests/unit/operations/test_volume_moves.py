@@ -3,8 +3,10 @@
 import dataclasses
 import io
 import json
+import os
 from contextlib import suppress
 from pathlib import Path
+from random import Random
 from unittest.mock import Mock
 
 import pytest
@@ -17,9 +19,12 @@ from mesosctl.errors import MesosctlError
 from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.hosts import remove
 from mesosctl.operations.storage import volume_moves
+from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.transport import TransportError
 from tests.helpers.cases import sample_cases
+from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.helpers.toolkit.moving_cluster import ROOM, Fault, Killed, MovingCluster
+from tests.unit.cli import command_line
 from tests.unit.marathon.residents import database
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 
@@ -97,6 +102,7 @@ AFTERMATHS = {
     "kill": (Fault.KILL, lambda world: None),
     "kill, and the hold expires": (Fault.KILL, lambda world: (world.site.clock.advance(61), world.sleep(2))),
     "kill, and an election": (Fault.KILL, lambda world: (world.elect(), world.sleep(2))),
+    "error": (Fault.ERROR, lambda world: world.sleep(2)),
     "election": (Fault.ELECTION, lambda world: None),
 }
 
@@ -114,7 +120,7 @@ def test_a_move_that_is_interrupted_at_any_step_loses_nothing(world, monkeypatch
         world = MovingCluster(monkeypatch)
         deploy(world)
         instances, world.fault = world.site.marathon.instances(), (step, fault)
-        with suppress(KeyboardInterrupt, Killed):
+        with suppress(KeyboardInterrupt, Killed, *[MesosctlError] * (fault is Fault.ERROR)):
             evacuate(loaded)
         assert world.fault is None
         world.is_killed = False
@@ -344,7 +350,7 @@ def lose_one_of_two_replicas(world):
 @pytest.mark.parametrize("options", ["--keep-stopped -y", ""])
 def test_the_instance_of_a_lost_host_stays_stopped_until_it_is_started_empty(mesosctl, world, monkeypatch, options):
     survivor = lose_one_of_two_replicas(world)
-    monkeypatch.setattr("sys.stdin", io.StringIO("y\n"))
+    monkeypatch.setattr("sys.stdin", io.StringIO("off\n"))
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     assert "volume start-empty /db" in mesosctl(f"remove a1 --force {options}").out
     mesosctl("volume start-empty db --dry-run", 2)
@@ -386,3 +392,66 @@ def test_the_successor_of_the_only_marathon_holds_the_instances_before_the_agent
     remove.abandon_lost_host(Mock(cluster=cluster()), Mock(host=cluster().host("m1"), keeps_stopped=True))
     expected = ["give_up_volumes", "write_inventory", "update_other_hosts", "give_up_volumes", "mark_gone"]
     assert [name for name, _, _ in steps.method_calls] == expected
+
+
+@pytest.mark.parametrize("command", ["remove a1", "replace a1 a4=192.0.2.14"])
+def test_a_lost_host_must_be_switched_off_and_its_apps_and_volumes_are_named(mesosctl, world, monkeypatch, command):
+    lose_one_of_two_replicas(world)
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\n"))
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    plan = " ".join(mesosctl(f"{command} --force", 4).out.split())
+    assert "switch a1 off first: if it is only cut off, /db would run twice" in plan
+    assert "they are in /var/lib/mesos/agent/volumes/roles" in plan
+    assert cluster().has_host("a1")
+
+
+def test_a_host_that_leaves_in_order_need_not_be_switched_off(mesosctl, world):
+    assert "off first" not in mesosctl("remove a1 --dry-run", 2).out
+
+
+def test_only_an_instance_whose_volume_no_agent_can_have_starts_empty(mesosctl, world):
+    world.deploy(database())
+    (old,) = world.volumes("a1")
+    mesosctl("volume start-empty db -y", 4)
+
+    world.power_off("a1")
+    (task,) = world.tasks
+    world.written[world.tasks.pop(task).instance] = 0
+    world.site.status(task, TaskState.TASK_FAILED)
+    assert "may still have the volume" in mesosctl("volume start-empty db -y", 4).err
+    world.down.clear()
+    mesosctl("volume start-empty db -y", 4)
+
+    world.site.reserved["a1"].clear()
+    assert "will be given up" in mesosctl("volume start-empty db -y").out
+    world.sleep(5)
+    (started,) = world.tasks.values()
+    assert started.volumes != [old]
+
+
+@pytest.mark.parametrize("fault", [Fault.ERROR, Fault.CTRL_C])
+def test_repeating_a_failed_replace_keeps_all_rows(mesosctl, hosts, world, monkeypatch, fault):
+    facts = hosts["a1"].facts
+
+    def start_again(number):
+        """Return a new cluster, which this machine has not seen yet."""
+        monkeypatch.setenv("MESOSCTL_STATE", str(Path(f"state-{number}").absolute()))
+        Path("inventory.yaml").write_text(INVENTORY)
+        FakeHosts(monkeypatch)["a1"].facts = facts
+        world = MovingCluster(monkeypatch, hosts=("a1", "a2", "a3", "a4"))
+        app_with_two_volumes(world)
+        return world
+
+    line = "replace a1 a4=192.0.2.14 -y"
+    world = start_again(0)
+    mesosctl(line)
+    steps = range(1, world.steps + 1)
+    for step in steps if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else Random(fault.value).sample(steps, 2):
+        world = start_again(step)
+        instances, world.fault = world.site.marathon.instances(), (step, fault)
+        has_failed = command_line.run(*line.split()).returncode
+        assert world.fault is None
+        world.sleep(3)
+        if has_failed:
+            mesosctl(line)
+        assert_moved(world, instances)

@@ -49,7 +49,7 @@ from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
 from mesosctl.shared.marathon_model.job import job_path
 from mesosctl.support.text import list_some
 
-UNFINISHED = "The restore is not finished. Run the same command again."
+UNFINISHED = "The restore is not finished. Run the same command again; it skips the apps that it has filled."
 RESTORE_ELSEWHERE_OPTIONS = f"--replace-volume --accept {LOST_VOLUMES}"
 """The options that restore an app whose host is lost."""
 
@@ -74,6 +74,8 @@ class AppPlan:
     """A volume that the app has lost since the backup was made. Set only if this restore does not refill the app."""
     still_held: Sequence[Resident] = ()
     """The instances that await a restore, but whose data is not in the backup."""
+    already_filled: Sequence[Resident] = ()
+    """The instances that an unfinished restore of this backup has filled. They may have newer data by now."""
 
     @property
     def instances(self) -> int:
@@ -231,7 +233,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             )
             is_marathon_current = bool((marathon.cached_info().setup or {}).get("restores_apps"))
 
-        is_pending = bool(groups or missing_secrets or any(app.comeback or app.refill for app in apps))
+        is_pending = bool(
+            groups or missing_secrets or any(app.comeback or app.refill or app.already_filled for app in apps)
+        )
         if not is_pending:
             _require_available(apps)
 
@@ -336,6 +340,8 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         """
         plan = AppPlan(saved=app, definition=definition, still_held=select_held(volume_users.residents, app.id))
         if app.instances and is_selected(app.id, self.replaced):
+            if already_filled := self._find_already_filled(context, app.id, volume_users):
+                return replace(plan, already_filled=already_filled, still_held=())
             return plan.with_refill(_plan_refill(context, app, definition, volume_users, is_new=False))
         # During a refill, Marathon holds the instances stopped. A hold that is still there shows that a refill was
         # interrupted.
@@ -347,6 +353,16 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         if plan.still_held:
             plan = plan.with_refill(refill.plan_refill(app, definition, volume_users, is_new=False, only_held=True))
         return replace(plan, unavailable=_find_unavailable(app, volume_users))
+
+    def _find_already_filled(self, context: ClusterReader, app: str, volume_users: VolumeUsers) -> list[Resident]:
+        """Return the instances that an unfinished restore of this backup has filled, if the app must be skipped.
+
+        It is filled again if no instance has been released yet, or if its volumes have been lost since.
+        """
+        entry = self.saved.open_progress(context).read().get(app) if self.saved else None
+        filled = [resident for resident in volume_users.residents if entry and resident.id in entry.filled]
+        with_data = [resident for resident in filled if resident.site and not volume_users.lacks_volumes(resident)]
+        return with_data if any(not resident.held_for for resident in with_data) else []
 
     def _list_fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
         """Yield a `Fill` for each volume that will be filled: its size, its id if it exists, and its possible hosts."""
@@ -406,14 +422,15 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                 context.record_change(f"{created['id']} created")
             comeback.create_suspended(connection, plan.comebacks, plan.groups)
 
-        refills = self._fill_volumes(plan, context)
+        earlier_progress = self.saved.open_progress(context).read() if self.saved else {}
+        filled = self._fill_volumes(plan, context)
 
         with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             for app_comeback in plan.comebacks:
                 context.record_change(f"{app_comeback.id} applied")
             comeback.start_apps(connection, plan.comebacks, self.emit)
-        for app_refill in refills:
-            app_refill.await_return()
+        for app, instances in filled.items():
+            refill.await_return(context, app, instances)
 
         if unplaced := [
             app_comeback.id for app_comeback in plan.comebacks if app_comeback.obstacle is Obstacle.NO_AGENT
@@ -422,22 +439,36 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             raise MesosctlError(
                 f"{unplaced_list}: not restored yet, because the constraints allow none of these agents",
                 fix=f"change them, for example with `mesosctl app update {unplaced[0]} 'constraints=[]'`, and run this "
-                "again",
+                "again; it skips the apps that it has filled",
             )
+
+        if self.saved:
+            self.saved.open_progress(context).finish(filled, earlier_progress)
         return Outcome()
 
-    def _fill_volumes(self, plan: RestoreAppsPlan, context: ClusterWriter) -> list[Refill]:
-        """Fill the volumes of one app after the other. Return the refills, so that the caller can wait for the apps."""
-        refills = []
-        for app in plan.apps:
-            if app.refill and self.saved:
-                refills.append(Refill(context, app.refill, self.saved, renames=plan.is_marathon_current))
-                try:
-                    refills[-1].run()
-                except MesosctlError as error:
-                    fix = "\n  ".join(filter(None, (error.fix, UNFINISHED)))
-                    raise MesosctlError(error.what, where=error.where, fix=fix) from None
-        return refills
+    def _fill_volumes(self, plan: RestoreAppsPlan, context: ClusterWriter) -> dict[str, Sequence[Resident]]:
+        """Fill the volumes of one app after the other. Return the instances to wait for, by filled app."""
+        filled: dict[str, Sequence[Resident]] = {}
+        if not self.saved:
+            return filled
+
+        remaining = [app.saved.id for app in plan.apps if app.refill or app.obstacle is Obstacle.NO_AGENT]
+        self.saved.open_progress(context).note(remaining)
+        try:
+            for app in plan.apps:
+                id = app.saved.id
+                if app.refill:
+                    filled[id] = Refill(context, app.refill, self.saved, renames=plan.is_marathon_current).run()
+                elif app.already_filled:
+                    # The earlier command may have released only some of the instances.
+                    refill.release_holds(context, id, app.already_filled)
+                    # It is not awaited, because a success must be possible before the app can be filled again.
+                    filled[id] = ()
+        except MesosctlError as error:
+            done = f"These have their data: {list_some(list(filled), 'in all')}" if filled else ""
+            fix = "\n  ".join(filter(None, (error.fix, done, UNFINISHED)))
+            raise MesosctlError(error.what, where=error.where, fix=fix) from None
+        return filled
 
 
 def _find_unavailable(app: SavedApp, volume_users: VolumeUsers) -> list[Resident]:

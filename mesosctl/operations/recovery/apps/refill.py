@@ -292,10 +292,9 @@ class Refill:
         before.
         """
         self._volumes_may_have_changed = False
-        self._released: list[Resident] = []
 
-    def run(self) -> None:
-        """Hold all instances, fill their volumes, and release them."""
+    def run(self) -> list[Resident]:
+        """Hold all instances, fill their volumes, release the instances, and return them."""
         try:
             held = self._hold_all()
             for assignment in self._plan.assignments:
@@ -303,23 +302,10 @@ class Refill:
         except BaseException:
             self._resume_if_unchanged()
             raise
-        self._release_holds(list(held.values()))
-
-    def await_return(self) -> None:
-        """Wait until the instances that are meant to run are healthy."""
-        app = self._plan.app
-        awaited = [instance for instance in self._released if not instance.suspended]
-        try:
-            with self._connect_residents() as residents:
-                for instance in awaited:
-                    residents.wait_ready(instance.id)
-        except (ResidentCrashing, ResidentTimeout) as error:
-            what = f"{app} has the backup's data, but does not work with them: {error.what}"
-            raise MesosctlError(
-                what, fix=f"see `mesosctl app logs {app}`; `mesosctl volume list` has the trash"
-            ) from None
-        if awaited:
-            self._context.events.say(f"{app} is running again")
+        # From its release on, the app takes new data, which a repeated command must not replace.
+        self._data.open_progress(self._context).note([self._plan.app], [instance.id for instance in held.values()])
+        release_holds(self._context, self._plan.app, list(held.values()))
+        return list(held.values())
 
     def _hold_all(self) -> dict[str, Resident]:
         """Hold all target instances and wait until they have stopped. Return them by the id of their saved instance.
@@ -444,19 +430,8 @@ class Refill:
         """
         if self._newly_held and not self._volumes_may_have_changed:
             with suppress(MesosctlError):
-                self._release_holds(self._newly_held)
+                release_holds(self._context, self._plan.app, self._newly_held)
                 self._context.events.warn(f"{self._plan.app} keeps its current data, and may start again")
-
-    def _release_holds(self, instances: Sequence[Resident]) -> None:
-        with self._context.apis() as apis:
-            for instance in instances:
-                Residents(apis.marathon).release(instance.id, _choose_reason(instance))
-            # Reset the app's launch delay, if it has one. The app may have been crashing on its damaged data for hours,
-            # and Marathon would then wait a long time before the next launch.
-            if any(item.id == self._plan.app and not item.delay.overdue for item in apis.marathon.queue()):
-                with suppress(NotFound):
-                    apis.marathon.reset_delay(self._plan.app)
-        self._released += instances
 
     @contextmanager
     def _connect_residents(self, timeout: float = WAIT_SECONDS) -> Iterator[Residents]:
@@ -466,6 +441,32 @@ class Refill:
         """
         with self._context.apis() as apis:
             yield Residents(apis.marathon, timeout)
+
+
+def release_holds(context: ClusterWriter, app: str, instances: Sequence[Resident]) -> None:
+    """End the holds that a refill has put on these instances of an app."""
+    with context.apis() as apis:
+        for instance in instances:
+            Residents(apis.marathon).release(instance.id, _choose_reason(instance))
+        # Reset the app's launch delay, if it has one. The app may have been crashing on its damaged data for hours,
+        # and Marathon would then wait a long time before the next launch.
+        if any(item.id == app and not item.delay.overdue for item in apis.marathon.queue()):
+            with suppress(NotFound):
+                apis.marathon.reset_delay(app)
+
+
+def await_return(context: ClusterWriter, app: str, instances: Sequence[Resident]) -> None:
+    """Wait until those of an app's filled instances that are meant to run are healthy."""
+    awaited = [instance for instance in instances if not instance.suspended]
+    try:
+        with context.apis() as apis:
+            for instance in awaited:
+                Residents(apis.marathon, WAIT_SECONDS).wait_ready(instance.id)
+    except (ResidentCrashing, ResidentTimeout) as error:
+        what = f"{app} has the backup's data, but does not work with them: {error.what}"
+        raise MesosctlError(what, fix=f"see `mesosctl app logs {app}`; `mesosctl volume list` has the trash") from None
+    if awaited:
+        context.events.say(f"{app} is running again")
 
 
 def _choose_reason(instance: Resident) -> str:

@@ -12,8 +12,9 @@ from collections.abc import Callable, Iterable, Iterator
 from mesosctl.runtime.marathon.core.job_runner import JobRunner
 from mesosctl.runtime.marathon.core.job_runs import is_unreachable
 from mesosctl.runtime.marathon.core.structs import Instance
+from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, advise_on_lost_volume
+from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 
 

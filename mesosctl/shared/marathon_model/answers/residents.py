@@ -126,11 +126,3 @@ class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 class LostVolumeList(msgspec.Struct, frozen=True):
     losses: tuple[LostVolume, ...]
-
-
-def advise_on_lost_volume(app: str, instance: str = "") -> str:
-    """Return the two commands that end the hold of an instance whose volumes are lost."""
-    return (
-        f"restore it with `mesosctl restore FILE --app {app}`, "
-        f"or start it empty with `mesosctl volume start-empty {instance or app}`"
-    )
