@@ -182,7 +182,7 @@ def test_an_earlier_marathon_does_not_make_an_app_root_unasked():
 
 
 @pytest.mark.parametrize(("is_sent", "released"), [(False, ["a"]), (True, [])])
-def test_after_a_failure_an_app_resumes_only_if_no_volume_may_have_changed(monkeypatch, is_sent, released):
+def test_after_a_failure_an_app_resumes_only_if_no_volume_may_have_changed(tmp_path, monkeypatch, is_sent, released):
     def fail(context, volume, chunks, **options):
         if is_sent:
             list(chunks)
@@ -197,5 +197,5 @@ def test_after_a_failure_an_app_resumes_only_if_no_volume_may_have_changed(monke
     plan = refill.plan_refill(app, DB, users_of(resident("a")), is_new=False)
 
     with pytest.raises(MesosctlError, match="full"):
-        refill.Refill(MagicMock(), plan, data, renames=True).run()
+        refill.Refill(MagicMock(**{"cluster.state_dir": tmp_path}), plan, data, renames=True).run()
     assert [call.args[0] for call in client.release.call_args_list] == released
