@@ -10,6 +10,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from mesosctl.inventory.spec_lists import LISTS, suggest_entry
 from mesosctl.inventory.yaml_text import format_flow
@@ -50,7 +51,7 @@ def guess_list_key(name: str) -> str | None:
 def read_ini(lines: Iterable[str]) -> Groups:
     """Return the groups by name. `lines` are stripped, and are neither blank nor comments."""
     groups: Groups = defaultdict(Group)
-    name = kind = ""
+    name, kind = "ungrouped", ""
     for line in lines:
         content = re.split(r"\s[#;]", line)[0].rstrip()
         variables = {key: value.strip("\"'") for key, value in _VARIABLE.findall(content)}
@@ -101,11 +102,11 @@ def _read_variables(node: Node | None) -> dict[str, str]:
     return {name: value.text if isinstance(value, Scalar) else "" for name, value in _get_entries(node).items()}
 
 
-def suggest_lists(groups: Groups) -> str:
+def suggest_lists(groups: Groups, path: Path) -> str:
     """Return advice that rewrites the groups as mesosctl's lists, and says what it leaves out.
 
     A group's role is guessed from its name or from the groups above it. If no group has a role, the advice shows an
-    example.
+    example. `path` is the inventory's file.
     """
     lineages = {name: _list_lineage(name, groups) for name in groups}
     entries = _translate_hosts(groups, lineages)
@@ -129,6 +130,8 @@ def suggest_lists(groups: Groups) -> str:
         advice += f"; add the hosts of {', '.join(others)} to the lists of their roles"
     if left_out := _list_left_out(groups):
         advice += f"; these variables are left out: {', '.join(left_out)}"
+    if unread := [f"{name}/" for name in ("group_vars", "host_vars") if (path.parent / name).is_dir()]:
+        advice += f"; all of {' and '.join(unread)} is left out, so look there for addresses, users and ports"
     return f"{advice}; if the cluster is already running, `mesosctl init --from HOST` reads its ids and settings"
 
 

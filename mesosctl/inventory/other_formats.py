@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from itertools import takewhile
 from pathlib import Path
 
 from mesosctl.errors import Severity
@@ -21,6 +22,7 @@ from mesosctl.settings.yaml_parser import parse_yaml
 
 _DEFINITION_KEYS = {"id", "cmd", "container", "containers", "apps", "pods", "run"}
 """Keys of apps, pods, groups and jobs that an inventory never has."""
+_YAML_KEY = re.compile(r"\S+:(\s|$)")
 _HOST = re.compile(r"\w[\w.@:-]*")
 
 
@@ -28,7 +30,7 @@ def explain_other_file(root: Node, text: str, path: Path) -> RawProblem | None:
     """Return one error that says what a YAML document is, if it is Ansible's, a definition or a plain list of hosts."""
     if groups := ansible_groups.read_yaml(root):
         message = "this is an inventory of Ansible; mesosctl's inventory has lists of hosts"
-        return RawProblem(Severity.ERROR, root.mark, message, ansible_groups.suggest_lists(groups))
+        return RawProblem(Severity.ERROR, root.mark, message, ansible_groups.suggest_lists(groups, path))
 
     first = root.items[0] if isinstance(root, Sequence) and root.items else root
     keys = set(first.entries) if isinstance(first, Mapping) else set()
@@ -43,6 +45,20 @@ def explain_other_file(root: Node, text: str, path: Path) -> RawProblem | None:
             key = ansible_groups.guess_list_key(path.name.lower()) or "agents"
             advice = f"an inventory with a line such as `{key}: {format_flow(hosts)}`"
             return RawProblem(Severity.ERROR, root.mark, "this is a plain list of hosts; mesosctl reads YAML", advice)
+        return _explain_ini(text, path)
+    return None
+
+
+def _explain_ini(text: str, path: Path) -> RawProblem | None:
+    """Return the error for Ansible's INI format, in which only hosts can precede the first section."""
+    # The lines that are neither blank nor comments, by their number.
+    lines = enumerate(map(str.strip, text.splitlines()), start=1)
+    content = {number: line for number, line in lines if line[:1] not in ("", "#", ";")}
+    for number in takewhile(lambda number: not _YAML_KEY.match(content[number]), content):
+        if ansible_groups.SECTION.fullmatch(content[number]):
+            message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
+            advice = ansible_groups.suggest_lists(ansible_groups.read_ini(content.values()), path)
+            return RawProblem(Severity.ERROR, Mark(number, 1), message, advice)
     return None
 
 
@@ -52,13 +68,8 @@ def explain_syntax_error(text: str, syntax_error: Mark, path: Path) -> RawProble
     `syntax_error` is the line and column at which the parser failed.
     """
     lines = dict(enumerate(text.splitlines(), start=1))
-    # The lines that are neither blank nor comments, by their number.
-    content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}
-    first_number = min(content, default=None)
-    if first_number is not None and ansible_groups.SECTION.fullmatch(content[first_number]):
-        message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
-        advice = ansible_groups.suggest_lists(ansible_groups.read_ini(content.values()))
-        return RawProblem(Severity.ERROR, Mark(first_number, 1), message, advice)
+    if problem := _explain_ini(text, path):
+        return problem
 
     # Unlike an inventory, a file of definitions may have several documents.
     if lines.get(syntax_error.line, "").startswith("---"):

@@ -89,7 +89,7 @@ def suggest_entry(variables: Mapping[str, str]) -> str:
         return ""
     name = fields.get("name", address)
     port = int(fields["port"]) if re.fullmatch(r"[0-9]{1,5}", fields.get("port", "")) else None
-    own_name = None if name == address else name
+    own_name = None if name == address else name.replace("_", "-")
     return host_entry.format_entry(HostEntry(address, own_name, fields.get("user"), port))
 
 

@@ -90,6 +90,17 @@ def expand_assignment(app: Json, word: str) -> Json:
     return {top_field: value}
 
 
+def list_unset_removals(app: Json, words: Sequence[str]) -> list[str]:
+    """Return the keys of the assignments that remove a variable or a label which the app does not have."""
+    removed = (key for key, value in filter(None, map(_parse_assignment, words)) if value is None)
+    paths = {key: _resolve_path(app, key) for key in removed}
+    return [
+        key
+        for key, (field, *names) in paths.items()
+        if field in STRING_MAP_FIELDS and names and names[0] not in (app.get(field) or {})
+    ]
+
+
 def _resolve_path(app: Json, key: str) -> list[str]:
     """Return the path that an assignment's key refers to. A pod accepts some keys of an app for its own fields."""
     top_field, *parts = _split_key(key)

@@ -6,6 +6,7 @@ result is the plan's `verdict`. `apply` sends the change and waits for its deplo
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
@@ -13,6 +14,7 @@ from mesosctl.apps.definitions.edit import (
     collect_changed_fields,
     expand_assignment,
     is_assignment,
+    list_unset_removals,
     merge_changes,
     read_app_file,
 )
@@ -87,6 +89,9 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         whole = self.replaces_definition or needs_whole
         desired = {**desired, "id": present["id"]}
         warnings = from_file.warnings if from_file else ()
+        warnings += tuple(
+            f"{key} is not set, so it is not removed" for key in list_unset_removals(present, assignments)
+        )
         if self.replaces_definition:
             desired, network_warnings = add_default_network(desired, present, self.accepted)
             warnings += network_warnings
@@ -154,6 +159,9 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         Raise UsageError if there are several files, or if `--replace` is given without a file.
         """
         files = [argument for argument in self.arguments if not is_assignment(argument)]
+        if mistyped := next((word for word in files if "=" in word and not os.path.exists(word)), None):
+            fix = "separate the parts of a key with dots, as in healthChecks.0.path=/"
+            raise UsageError(f"{mistyped.partition('=')[0]} is not the key of a field", fix=fix)
         if len(files) > 1:
             raise UsageError("only one file can be given")
         if self.replaces_definition and not files:

@@ -27,7 +27,11 @@ class _ExecCommand(click.Command):
         """
         end = args.index("--") if "--" in args else len(args)
         own_args = ["-t" if word in ("-it", "-ti") else word for word in args[:end]]
-        return super().parse_args(ctx, [*own_args, *args[end:]])
+        try:
+            return super().parse_args(ctx, [*own_args, *args[end:]])
+        except click.NoSuchOption as error:
+            error.message += " Put -- before a command that has options of its own."
+            raise
 
 
 @click.command("exec", cls=_ExecCommand, short_help="Run a command or a shell in an instance of an app.")

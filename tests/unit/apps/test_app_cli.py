@@ -68,6 +68,7 @@ def test_nothing_heavy_is_imported() -> None:
         (["destroy", "--group", "", "-y", "-m", "http://127.0.0.1:1"], ExitCode.USAGE, "ID is empty"),
         (["delete", "web"], ExitCode.USAGE, "did you mean destroy?"),
         (["logs", "web", "--tail", "2", "-m", "http://127.0.0.1:1"], ExitCode.FAILED, "nothing is listening"),
+        (["exec", "web", "ls", "-l"], ExitCode.USAGE, "Put -- before a command"),
         (["exec", "web", "-it", "-m", "http://127.0.0.1:1", "--", "sh"], ExitCode.NOT_EXECUTED, "nothing is listening"),
         (["run", "none.json", "-m", "http://127.0.0.1:1"], ExitCode.USAGE, "No such file"),
     ],

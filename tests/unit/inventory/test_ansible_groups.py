@@ -80,6 +80,17 @@ def test_a_template_is_left_out(tmp_path):
     assert "`masters: [m1]`; these variables are left out: ansible_port, ansible_user;" in told
 
 
+def test_folders_of_variables_are_named_as_left_out(tmp_path):
+    (tmp_path / "host_vars").mkdir()
+    assert "all of host_vars/ is left out" in validate(tmp_path, "[masters]\nm1\n")
+
+
+def test_a_file_may_begin_with_a_host_whose_password_is_not_shown(tmp_path):
+    told = validate(tmp_path, "jump ansible_password=hunter2\n[masters]\nm_1 ansible_host=10.0.0.1\n")
+    assert "`masters: [m-1=10.0.0.1]`; add the hosts of [ungrouped] (jump)" in told
+    assert "hunter2" not in told
+
+
 def test_groups_may_contain_each_other(tmp_path):
     assert "`masters: [m1]`;" in validate(tmp_path, "[masters:children]\na\n[a:children]\nmasters\n[a]\nm1\n")
 

@@ -14,7 +14,7 @@ from mesosctl.apps.operations.apply import ApplyApps
 from mesosctl.apps.operations.run import RunApps
 from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.apps.operations.update import UpdateApp, UpdatePlan
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, UsageError
 from mesosctl.shared.marathon_model import app_json, parse_app
 from tests.unit.apps.stored_apps import Stored
 
@@ -75,6 +75,16 @@ def test_update_refuses_an_unknown_name_in_an_argument(connection, line, field, 
 def test_update_accepts_known_names(connection, argument, pending):
     plan = plan_update(connection, argument)
     assert (plan.refusal, plan.pending) == (None, pending)
+
+
+def test_removing_a_variable_that_is_not_set_causes_a_warning(connection):
+    plan = plan_update(connection, "env.DEBUG-", "env.DEBGU-", "labels.team-")
+    assert [warning.split()[0] for warning in plan.warnings] == ["env.DEBGU", "labels.team"]
+
+
+def test_an_index_in_brackets_is_not_taken_for_a_file(connection):
+    with pytest.raises(UsageError, match=r"as in healthChecks\.0\.path"):
+        plan_update(connection, "healthChecks[0].path=/")
 
 
 def test_an_unknown_field_in_a_file_is_still_only_a_warning(connection, tmp_path):
