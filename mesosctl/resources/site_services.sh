@@ -42,8 +42,11 @@ is_unpackaged() {
 	if [ "$1" = apt ]; then [ -z "$(dpkg-query -S "$2" "${2#/usr}" 2>/dev/null)" ]; else ! rpm -qf "$2" >/dev/null 2>&1; fi
 }
 
-# list_replaced_files MANAGER PACKAGES: prints `SERVICE PATH` for each unit, init script and program of a site's service
-# that the installation would overwrite or override.
+# has_settings SERVICE: whether the service's main file of settings exists, with which its package would start it.
+has_settings() { [ -f "/etc/$1/$1.cfg" ] || [ -f "/etc/$1/$1.conf" ]; }
+
+# list_replaced_files MANAGER PACKAGES: prints `SERVICE PATH` for each file of a site's service that the installation would
+# overwrite, override or extend. The site's unit may have any name.
 list_replaced_files() {
 	name_services "$2"
 	for _service in $service_names; do
@@ -56,11 +59,23 @@ list_replaced_files() {
 			# A removed package leaves its init script, with which the site may run another build.
 			_file=/etc/init.d/$_service
 			if is_unpackaged "$1" "$_file" || is_run_by_script "$_service"; then _files="$_files $_file"; fi
-			[ -n "$_files" ] || continue
+
+			# The package's unit would take this socket from a unit with another name.
+			_file=/run/$_service/$_service.sock
+			if grep -qs " $_file\$" /proc/net/unix && [ ! -L "/run/systemd/units/invocation:$_service.service" ]; then
+				_files="$_files $_file"
+			fi
 		fi
+
+		# A mere link to another program belongs to a service only if that service has other files.
 		for _file in "/usr/sbin/$_service" "/usr/bin/$_service"; do
+			[ ! -L "$_file" ] || [ -n "$_files" ] || has_site_unit "$_service" || continue
 			! is_unpackaged "$1" "$_file" || _files="$_files $_file"
 		done
+
+		# The site's settings would include those that the package puts into this folder.
+		_file=/etc/$_service/$_service.conf
+		if grep -qs "^[^#]*$_service[.]conf[.]d/" "$_file" && is_unpackaged "$1" "$_file"; then _files="$_files $_file"; fi
 		for _file in $_files; do echo "$_service $_file"; done
 	done | awk '!seen[$0]++'
 }

@@ -22,7 +22,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _refuse_replacements(facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a refusal for each service of the site whose unit, init script or program a package would replace."""
+    """Yield a refusal for each service of the site whose files a package would replace or change."""
     for name, host_facts in facts.items():
         paths_by_service: dict[str, list[str]] = {}
         for service, path in host_facts.packages.replaced_files:
@@ -32,9 +32,9 @@ def _refuse_replacements(facts: Mapping[str, Facts]) -> Iterator[Problem]:
             yield Problem(
                 "service-foreign",
                 (name,),
-                f"a package would replace the host's own service {service}: {', '.join(paths)}",
-                f"use another host, or run that service from /etc/systemd/system/{service}.service with a program in "
-                "/usr/local, and delete these files. If you accept this, the service may stop, and no copy is kept",
+                f"a package would replace or change these files of the host's own {service}: {', '.join(paths)}",
+                f"use another host, or move that service's unit to /etc/systemd/system/{service}.service, and its "
+                "program and settings to /usr/local. If you accept this, the service may stop, and no copy is kept",
                 may_be_accepted=True,
             )
 

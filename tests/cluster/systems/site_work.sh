@@ -85,6 +85,25 @@ add_replaceable_services() {
 	chmod +x /etc/init.d/unbound
 }
 
+# Services under other names than those of their packages.
+add_renamed_services() {
+	install_packages socat
+	cp /bin/sleep /usr/sbin/haproxy
+	start_unit edge 'ExecStart=/usr/sbin/haproxy infinity'
+	start_unit runtime RuntimeDirectory=containerd 'ExecStart=/usr/bin/socat UNIX-LISTEN:/run/containerd/containerd.sock,fork PIPE'
+	mkdir -p /etc/unbound /etc/haproxy
+	echo 'include-toplevel: "/etc/unbound/unbound.conf.d/*.conf"' >/etc/unbound/unbound.conf
+	printf '%s\n' global ' stats socket /run/edge.sock' >/etc/haproxy/haproxy.cfg
+}
+
+move_renamed_services() {
+	systemctl disable --quiet --now runtime
+	mv /usr/sbin/haproxy /usr/local/sbin/
+	sed -i s,/usr/sbin,/usr/local/sbin, /etc/systemd/system/edge.service
+	systemctl daemon-reload
+	mv /etc/unbound /usr/local/etc/
+}
+
 move_replaceable_services() {
 	systemctl disable --quiet --now containerd
 	rm /lib/systemd/system/containerd.service /etc/init.d/unbound

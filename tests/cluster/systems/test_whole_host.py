@@ -96,3 +96,20 @@ def test_the_sites_services_containers_and_firewall_are_refused_or_stay_as_they_
 
         cluster.mesosctl("reset", "--data", "--yes-really", lab.name)
         assert list_undeclared(before, after_reset=True) == []
+
+
+def test_services_under_other_names_are_refused_and_their_settings_start_nothing(state_home, tmp_path):
+    with temporary_lab("renamed", 1, ImageKind.PLAIN) as lab:
+        cluster = initialized(lab, {"h1": "zookeeper master marathon agent"}, tmp_path / "inventory.yaml")
+        add_work(cluster, "h1", "add_renamed_services")
+        message = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
+        for path in ("/usr/sbin/haproxy", "/run/containerd/containerd.sock", "/etc/unbound/unbound.conf"):
+            assert f"{path} [service-foreign]" in " ".join(message.split())
+
+        add_work(cluster, "h1", "move_renamed_services")
+        for _ in ("on a new host", "with the settings that the packages have left"):
+            cluster.mesosctl("bootstrap", "--yes")
+            cluster.mesosctl("start-cluster")
+            cluster.mesosctl("plan")
+            cluster.sh("h1", "test ! -e /run/edge.sock && systemctl is-active edge && ! systemctl is-enabled haproxy")
+            cluster.mesosctl("reset", "--data", "--yes-really", lab.name)
