@@ -26,6 +26,8 @@ class Scope(NamedTuple):
     """The component that writes them to a host. The default stands for the stage `configure`."""
     role: Role | None = None
     """The role of the hosts that they concern, or None for all hosts."""
+    proxy_stage: str = ""
+    """A stage of `proxy set` that rewrites a file with some of them, because that file also has the proxy."""
 
 
 SCOPES = {
@@ -43,9 +45,10 @@ SCOPES = {
     "mesos.master": Scope(role=Role.MASTER),
     "zookeeper": Scope("zookeeper", Role.ZOOKEEPER),
     "marathon": Scope("marathon", Role.MARATHON),
-    "ingress": Scope("ingress_service", Role.INGRESS),
+    "ingress": Scope("ingress_service", Role.INGRESS, "proxy-ingress"),
     "roles.ingress": Scope("ingress_service"),
     **dict.fromkeys(("monitoring", "backups"), Scope("monitoring_service", Role.MONITORING)),
+    "monitoring.alerts": Scope("monitoring_service", Role.MONITORING, "proxy-alerts"),
     **dict.fromkeys(
         ("roles.monitoring", "monitoring.node_port", "monitoring.node_exporter"), Scope("monitoring_service")
     ),
@@ -77,7 +80,7 @@ def list_settings(cluster: Cluster, components: Mapping[str, Collection[str]]) -
         scopes = by_host[host.name] = {
             name: {}
             for name, scope in SCOPES.items()
-            if scope.component in components[host.name] and concerns(name, host)
+            if not {scope.component, scope.proxy_stage}.isdisjoint(components[host.name]) and concerns(name, host)
         }
         for key, value in (_list_own_values(cluster, listing, host) | shared).items():
             scopes.get(_find_scope(key), {})[key] = AppliedValue(value, key in cluster.origins.stated)

@@ -23,12 +23,13 @@ _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udf
 """Matches the characters that YAML 1.1 forbids."""
 # These patterns find possible secrets in a line, even if the line is not valid YAML. One kind of secret is the value of
 # a key such as `password`, unless the value is only a reference (`env:` or `file:`). In block style that value extends
-# to the end of the line, and in braces it ends at a comma or brace. The other kind of secret is the password in a URL.
+# to the end of the line, and in braces it ends at a comma or brace. The others are a URL's password and its query.
 # The patterns are only compiled when needed, so that reading a valid inventory stays fast.
 _SECRET_KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
 _SECRET_IN_BLOCK_STYLE = _SECRET_KEY + r"(?P<secret>[^\s#{\[&*].*)"
 _SECRET_IN_FLOW_STYLE = _SECRET_KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
 _URL_PASSWORD = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
+_URL_QUERY = r"""://[^\s?]*\?(?P<secret>[^\s"'}\]]+)"""
 _MASK = "***"
 _MAX_REPORTED_CHARACTERS = 10
 
@@ -112,7 +113,7 @@ def mask_secrets_in_line(line: str, caret: int) -> tuple[str, int]:
     adjusted to stay on that character. If the character itself is masked, the index moves to the start of the mask.
     """
     key_pattern = _SECRET_IN_FLOW_STYLE if "{" in line else _SECRET_IN_BLOCK_STYLE
-    for pattern in (key_pattern, _URL_PASSWORD):
+    for pattern in (key_pattern, _URL_PASSWORD, _URL_QUERY):
         position = 0
         while match := re.compile(pattern).search(line, position):
             start, end = match.span("secret")

@@ -129,7 +129,7 @@ class Proxy:
         "tool's own notation.",
         synonyms=("NO_PROXY",),
         common=True,
-        cautions=[Caution(is_removed, "Servers that only the removed entry covers will be reached through the proxy.")],
+        cautions=[Caution(is_removed, "Servers that only the removed entry covers will no longer bypass a proxy.")],
     )
     tools: ProxyTools = setting(
         ProxyTools(), Section(ProxyTools), "Tools whose proxy is set. Switching one off restores its previous settings."

@@ -26,8 +26,18 @@ from mesosctl.templates.filters import sh
 def find_changes(run: PlannedRun, hosts: Collection[str] | None = None) -> list[SettingChange]:
     """Return how a run's settings differ from those that its hosts, or only these `hosts`, have stored."""
     cluster = run.context.cluster
-    new = {name: scopes for name, scopes in _list_settings(cluster, [run]).items() if hosts is None or name in hosts}
+    selected = (host for host in run.context.limit.hosts if run.components and (hosts is None or host.name in hosts))
+    new = applied.list_settings(
+        cluster, {host.name: run.components | _list_proxy_stages(run, host) for host in selected}
+    )
     return applied.compare_settings(cluster, {name: _get_stored(run.context, name).scopes for name in new}, new)
+
+
+def _list_proxy_stages(run: PlannedRun, host: Host) -> set[str]:
+    """Return the stages that apply some of a scope's settings to a host. These are shown, but not stored as applied."""
+    context, names = run.context, {scope.proxy_stage for scope in applied.SCOPES.values()}
+    steps = (step for step in run.steps if step.stage.name in names and host.name in context.facts)
+    return {step.stage.name for step in steps if step.resources(context.cluster, host, context.facts[host.name])}
 
 
 def show_changes(run: PlannedRun, dry_run: Report | None) -> list[SettingChange]:
@@ -62,10 +72,9 @@ def store(context: ClusterReader, cluster: Cluster, runs: Sequence[PlannedRun], 
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
     for name, scopes in _list_settings(cluster, runs).items():
         old = _get_stored(context, name).scopes
-        # The settings of a lost role must not be compared with those that the role has when it returns.
-        kept = {scope: values for scope, values in old.items() if applied.concerns(scope, cluster.host(name))}
-        if name not in skipped and kept | scopes != old:
-            texts[name] = msgspec.json.encode(AppliedSettings(time=now, scopes=kept | scopes)).decode()
+        # The settings of a lost role stay, because its data do, and the role may return with a shorter retention.
+        if name not in skipped and old | scopes != old:
+            texts[name] = msgspec.json.encode(AppliedSettings(time=now, scopes=old | scopes)).decode()
 
     def build_script(host: Host) -> str:
         # A host without a manifest has got nothing from mesosctl, and must stay without a trace.

@@ -8,10 +8,14 @@ from typing import Any
 from mesosctl.settings.references import may_contain_secret
 
 HIDDEN = "***"
-_SECRET_WORD = r"(?:passw(?:or)?d|passphrase|secret|token|auth|(?:api|access|license|private)[-_.]?key)"
+_SECRET_WORD = (
+    r"(?:(?<!by)pass(?:w(?:or)?d|phrase)?|pwd|secret|token|auth|digest|license|(?:api|access|license|private)[-_.]?key)"
+)
 _SECRET_NAME = re.compile(rf"(?:{_SECRET_WORD}|docker_config|executor_environment_variables)$", re.IGNORECASE)
 """Matches the names whose value is hidden even if it is a number or a path. The two flags hold arbitrary JSON."""
 _ASSIGNED_SECRET = re.compile(rf"({_SECRET_WORD}=)[^\s,]+", re.IGNORECASE)
+_LOGIN = re.compile(r"^[^\s/:@]+:(?!//)\S+(?=@(?!sha256:))")
+"""Matches the `user:password` of an address that is no URL. An image's tag before its digest looks the same."""
 _URL = re.compile(r"(?<=://)\S+")
 _SECRET_IN_URL = re.compile(r"^.*(?=@)|(?<=[?#]).+|(?<=/)[\w=+%-]{20,}(?=[/?#]|$)")
 """Matches a URL's credentials, its query, and a long segment of its path."""
@@ -29,7 +33,7 @@ def hide_secrets(value: Any, name: str = "") -> Any:
     if value is None or isinstance(value, bool) or value in ("true", "false"):
         return value
 
-    text = _URL.sub(lambda url: _SECRET_IN_URL.sub(HIDDEN, url[0]), str(value))
+    text = _URL.sub(lambda url: _SECRET_IN_URL.sub(HIDDEN, url[0]), _LOGIN.sub(HIDDEN, str(value)))
     if name and (_SECRET_NAME.search(name) or may_contain_secret(name, text)):
         return HIDDEN
     return _ASSIGNED_SECRET.sub(rf"\1{HIDDEN}", text) if isinstance(value, str) else value

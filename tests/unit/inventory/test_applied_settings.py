@@ -9,6 +9,7 @@ from mesosctl.inventory import applied
 from mesosctl.inventory.effective import list_effective_settings
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.inventory.source import mask_secrets_in_line
 from mesosctl.model.applied_settings import AppliedValue, parse_applied_settings
 from mesosctl.tasks import COMPONENT_NAMES
 
@@ -40,6 +41,9 @@ def compare(old, new):
         "docker: {settings: {runtimes: {r: {list: [{password: /7654321}]}}}}",
         "docker: {settings: {log-opts: {loki-url: 'https://logs.example/push?signature=7654321'}}}",
         "host_settings: {h: {docker_settings: {log-opts: {splunk-token: x7654321}}}}",
+        "docker: {settings: {log-opts: {redis-pass: '7654321', pwd: '7654321', nr-license: '7654321'}}}",
+        "docker: {settings: {log-opts: {dsn: 'me:7654321@tcp(db.example)/logs'}}}",
+        "zookeeper: {settings: {DigestAuthenticationProvider.superDigest: 'super:7654321'}}",
         "zookeeper: {settings: {ssl.keyStore.password: '7654321'}}",
         "marathon: {flags: {sentry: 'https://7654321@sentry.example/1'}}",
         "marathon: {flags: {http_credentials: 'me:7654321'}}",
@@ -52,6 +56,10 @@ def test_no_list_has_a_secret(cli, text):
     for listed in (str(list_effective_settings(cluster, {})), str(list_settings(cluster))):
         assert "***" in listed
         assert "7654321" not in listed
+
+
+def test_a_quoted_line_has_no_query_of_a_url():
+    assert mask_secrets_in_line("a: {b: 'https://l.example/?t=7654321'}", 0)[0] == "a: {b: 'https://l.example/?***'}"
 
 
 @pytest.mark.parametrize(

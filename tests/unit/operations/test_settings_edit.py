@@ -119,6 +119,29 @@ def test_the_proxy_commands_show_and_record_only_the_proxy(cluster):
     assert plan(cluster)[1] == f"proxy.http unset → {PROXY}"
 
 
+def test_proxy_set_shows_the_alerts_that_it_rewrites_and_leaves_them_pending(cluster):
+    cluster.set("monitors", ["m1"])
+    cluster.set("monitoring.alerts.webhooks", ["http://192.0.2.7/"])
+    cluster.bootstrap()
+    host = cluster.hosts["m1"]
+    host.facts = replace(host.facts, enabled=host.facts.enabled | {"mesos-alertmanager"})
+    cluster.set("monitoring.alerts.repeat", 96)
+    cluster.set("monitoring.retention", 99)
+    said = " ".join(cluster.bootstrap(PROXY, command=["proxy", "set", "--yes"]).split())
+    assert "monitoring.alerts.repeat 4 → 96" in said
+    assert "monitoring.retention" not in said
+    assert "monitoring.retention 15 → 99" in plan(cluster)
+
+
+def test_a_role_that_returns_is_compared_with_its_last_settings(cluster):
+    for monitors, retention in ((["m1"], 365), ([], 15)):
+        cluster.set("monitors", monitors)
+        cluster.set("monitoring.retention", retention)
+        cluster.bootstrap()
+    cluster.set("monitors", ["m1"])
+    assert plan(cluster)[1:] == ["monitoring.retention 365 → 15 (the line is gone)", "Older metrics will be deleted."]
+
+
 def test_a_new_route_of_a_download_is_announced(cluster):
     cluster.set("proxy", {"http": PROXY, "no_proxy": ".other.example"})
     for name in ("a1", "a2"):
