@@ -52,6 +52,8 @@ class UserChecks:
         if Role.INGRESS in roles:
             # An app that crashes by itself would lose its URLs at any time.
             steady = {id for id, app in baseline.apps.items() if not app.has_crashed}
+            if crashed := sorted(id for id, app in baseline.apps.items() if app.has_crashed and app.served_routes):
+                observer.note(f"not checked, because of a recent crash: the URLs of {list_some(crashed, 'apps')}")
             sample = urls.choose_sample(observer.cluster, [app for app in listed.apps if app["id"] in steady])
             faults = urls.send_requests(observer, sample, seconds=ANSWER_SECONDS[0])
             baseline.urls |= {request for request, fault in faults.items() if not fault}

@@ -1,6 +1,7 @@
 """An edit fails if clients lose a URL or a new app no longer starts, and the plan predicts what it can."""
 
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -71,6 +72,13 @@ def test_a_name_that_waits_for_acme_is_not_checked(cluster):
     assert "the certificate is not for this name" in cluster.bootstrap(expect=1)
     cluster.set("ingress.acme", {"accept_terms": True})
     assert "not checked: it waits for a certificate from ACME" in cluster.bootstrap()
+
+
+def test_the_urls_of_an_app_that_has_just_crashed_are_said_to_be_unchecked(cluster):
+    crashed_at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.000Z")
+    cluster.apps["/web"]["lastTaskFailure"] = {"state": "TASK_FAILED", "timestamp": crashed_at}
+    edit_ingress(cluster, ["connected", "answered", "forbidden"])
+    assert "because of a recent crash: the URLs of /web" in cluster.bootstrap()
 
 
 def test_an_app_that_somebody_destroys_has_lost_no_url(cluster):
