@@ -30,8 +30,7 @@ class _ExecCommand(click.Command):
         try:
             return super().parse_args(ctx, [*own_args, *args[end:]])
         except click.NoSuchOption as error:
-            error.message += " Put -- before a command that has options of its own."
-            raise
+            ctx.fail(f"{error.format_message()} Put -- before a command that has options of its own.")
 
 
 @click.command("exec", cls=_ExecCommand, short_help="Run a command or a shell in an instance of an app.")
