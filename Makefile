@@ -32,7 +32,7 @@ FOR_VIRTUAL_MACHINES := vagrant-libvirt libvirt-daemon-system libvirt-clients qe
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo demo-down test app-and-unit unit unit-newest newest unit-with-needs test-programs test-hosts test-slow compiled system fuzz
-.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos coverage docs constraints clean
+.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos coverage mutants docs constraints clean
 
 ifneq ($(HOSTS_NEED),)
 demo: $(VENV)/.dev
@@ -128,6 +128,15 @@ coverage: newest  ## The lines and branches that the unit tests reach; TESTS="py
 		--cov-report html:build/coverage --cov-report json:build/coverage/report.json; \
 		status=$$?; $(BIN)/python -m tests.helpers.tiers.coverage_table build/coverage/report.json && exit $$status
 
+# Each commit gets a copy, which keeps the record of the lines that each test reaches for further samples.
+mutants: COPY = build/mutants/$(shell git rev-parse --short HEAD)
+mutants: $(VENV)/.dev  ## How many broken safety rules the unit tests of the last commit notice; SEED=1 SKIP=0 SIZE=100
+	$(BIN)/pip install --quiet --no-compile $(PINS) --group mutation
+	mkdir -p $(COPY)
+	git archive HEAD | tar --extract --directory $(COPY)
+	cd $(COPY) && PYTHONHASHSEED=0 PYTHONPATH=$$PWD $(abspath $(BIN))/python -m tests.mutation \
+		$(if $(SEED),--seed $(SEED)) $(if $(SKIP),--skip $(SKIP)) $(if $(SIZE),--size $(SIZE))
+
 lint: lint-style $(VENV)/.ready
 	$(MAKE) --no-print-directory --jobs=2 --output-sync lint-types lint-roles
 
@@ -192,8 +201,8 @@ $(VENV)/docs/.ready: pyproject.toml constraints.txt
 # uv gets its own environment, because the old pins may contradict a changed pyproject.toml. setuptools builds mesosctl.
 constraints:  ## Renew constraints.txt with today's newest packages, for every supported Python
 	$(PYTHON) $(MAKE_VENV) $(VENV)/uv uv
-	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --group coverage --universal \
-		--python-version 3.11 --upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
+	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --group coverage --group mutation \
+		--universal --python-version 3.11 --upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
 
 system:
 	@sh tests/helpers/tiers/install-system-packages.sh
