@@ -85,7 +85,7 @@ def test_a_large_registry_is_written_in_parts_and_read_with_few_requests(zookeep
             await storage.apply(changes)
             with patch.object(session, "_wait", wraps=session._wait) as requests:
                 assert await ZooKeeperStorage(session, f"/{path}").take_over() == changes
-            assert requests.call_count < SHARDS + 25
+            assert len(requests.call_args_list) < SHARDS + 25
             with pytest.raises(NoNodeError):
                 await session.get_many([f"/{path}", f"/{path}/missing", f"/{path}"])
 

@@ -27,7 +27,7 @@ def test_sockets_are_read_often_only_while_packets_are_unanswered(retries, table
     monkeypatch.setattr(dead_connections, "_read_retry_counters", Mock(side_effect=retries))
     monkeypatch.setattr(dead_connections, "_read_socket_table", read := Mock(return_value=table))
     run_hundred_rounds(dead_connections.DeadConnections(Mock()).watch(), monkeypatch)
-    assert read.call_count == readings
+    assert len(read.call_args_list) == readings
 
 
 def test_the_kernel_has_the_counters_of_retries():
@@ -49,4 +49,4 @@ def test_the_ingress_reads_sockets_often_only_until_its_tasks_listen(
     )
 
     run_hundred_rounds(routes._watch_loopback_tasks(), monkeypatch)
-    assert read.call_count == readings
+    assert len(read.call_args_list) == readings

@@ -163,7 +163,7 @@ def test_the_checks_and_the_run_share_one_simulated_installation(mesosctl, hosts
     simulate = Mock(wraps=package_removals.add_package_facts)
     monkeypatch.setattr(package_removals, "add_package_facts", simulate)
     mesosctl("bootstrap --yes")
-    assert simulate.call_count == len(hosts)
+    assert len(simulate.call_args_list) == len(hosts)
 
 
 def test_the_advice_on_defaults_comes_first_and_replaces_the_warnings_that_it_resolves(mesosctl, hosts, questions):

@@ -342,4 +342,4 @@ def test_the_engine_outlives_the_last_lab_only_for_other_containers(containers: 
         lab_state=Mock(),
     ):
         lifecycle.down("last")
-    assert stop.call_count == stops
+    assert len(stop.call_args_list) == stops

@@ -13,4 +13,4 @@ def test_an_empty_log_is_read_less_and_less_often(monkeypatch):
     monkeypatch.setattr(agent_probes, "endpoints", Mock())
 
     result = agent_probes._check_task_log(Mock(), ProbeTask(Mock(), "S1", running=True), Mock())
-    assert (result.verdict, read_file.call_count) == (agent_probes.ProbeVerdict.LOG, 21)
+    assert (result.verdict, len(read_file.call_args_list)) == (agent_probes.ProbeVerdict.LOG, 21)

@@ -267,7 +267,7 @@ def test_docker_keeps_its_tasks_if_marathon_was_silent_from_the_start(monkeypatc
     context, host, restart = Mock(), Mock(), Mock()
     watch_apps = Dependents(context, Impact(), ()).note_working(afresh=True)
     failure = watch_apps(Mock(facts={host.name: Mock(mesos=Mock(tasks=tasks))}), host, restart)
-    assert (restart.call_count, bool(failure)) == (restarts, not restarts)
+    assert (len(restart.call_args_list), bool(failure)) == (restarts, not restarts)
 
 
 def test_a_refused_login_ends_the_wait_and_is_not_taken_for_broken_apps(workload):

@@ -332,7 +332,7 @@ def test_a_drain_lets_marathon_stop_the_old_task_and_names_a_stale_balancer(tmp_
     drain = Drain(master, client, cluster(tmp_path), H3, timeout=60)
     with pytest.raises(MesosctlError, match="/web: its VIP on h4"):
         drain.run(drain.plan(), print)
-    assert master.drain.call_count == 1
+    assert len(master.drain.call_args_list) == 1
 
 
 @pytest.mark.parametrize(("seconds_closed", "succeeds"), [(35, True), (100, False)])
@@ -349,7 +349,7 @@ def test_a_resumed_drain_waits_for_a_new_probe_of_a_closed_port(tmp_path, monkey
     drain = Drain(None, client, cluster(tmp_path), H3, timeout=60)
     with nullcontext() if succeeds else pytest.raises(MesosctlError, match="it refuses connections"):
         drain._replace_tasks(client, AGENT, *moves(app("h1")))
-    assert client.availability.call_count == (36 if succeeds else 75)
+    assert len(client.availability.call_args_list) == (36 if succeeds else 75)
 
 
 def test_a_drain_fails_early_if_an_earlier_marathon_only_warns_of_the_closed_port(tmp_path, monkeypatch):

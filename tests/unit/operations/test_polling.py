@@ -49,4 +49,4 @@ def test_a_retry_raises_the_error_after_the_timeout(timeout, attempts):
     request = Mock(side_effect=OSError("down"))
     with pytest.raises(OSError, match="down"):
         polling.retry(request, on=(OSError,), timeout=timeout, interval=1)
-    assert request.call_count == attempts
+    assert len(request.call_args_list) == attempts

@@ -338,7 +338,7 @@ def test_check_downloads_nothing_after_a_refused_login(cli, hosts, proxy, monkey
     cli("check")
 
     assert len(proxy.asked_by) == (len(names()) if downloads else 1)
-    assert query.call_count == (len(names()) if downloads else 0)
+    assert len(query.call_args_list) == (len(names()) if downloads else 0)
 
 
 def test_the_advice_for_a_plain_port_keeps_the_login(cli, proxy):

@@ -26,7 +26,7 @@ def test_the_checks_judge_one_survey_once(cli, monkeypatch, line, exit_code):
     judge = Mock(wraps=safety_checks.run_checks)
     monkeypatch.setattr(safety_checks, "run_checks", judge)
     cli(line, exit_code)
-    assert judge.call_count == 1
+    assert len(judge.call_args_list) == 1
 
 
 def test_only_packages_that_the_survey_has_not_found_are_rehearsed(cli, monkeypatch):

@@ -25,3 +25,8 @@ def test_no_unit_test_decides_by_itself_to_be_skipped():
     """`make test` is the same for everybody. Use `pytest.mark.needs`, which moves a test to `make test-programs`."""
     skipping = files_with(r"pytest\.(skip|importorskip|mark\.skip)|needs\.require\(")
     assert not {name for name in skipping if name.startswith("unit/")}
+
+
+def test_no_test_reads_the_counter_of_a_mock():
+    """It loses calls that threads make at the same time. Use `len(mock.call_args_list)`."""
+    assert not files_with(r"\.(call|await)_count\b")

@@ -33,7 +33,7 @@ def test_secrets_are_indexed_once_at_the_first_use(mask: Mask, monkeypatch: pyte
     monkeypatch.setattr("mesosctl.settings.mask.Substrings", index)
 
     assert [mask("a fresh"), mask("b fresh")] == [f"a {HIDDEN}", f"b {HIDDEN}"]
-    assert index.call_count == 1
+    assert len(index.call_args_list) == 1
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def test_waiting_goes_on_after_an_outage_and_ends_with_a_refused_login(wait, cau
     request = Mock(side_effect=[NoTunnel("timeout", "down", host="m1"), NoTunnel(cause, "no login", host="m1"), True])
     with pytest.raises(NoTunnel, match="no login"):
         wait(request)
-    assert request.call_count == 2
+    assert len(request.call_args_list) == 2
 
 
 def test_a_refused_tunnel_is_not_reported_as_silent_masters():

@@ -14,7 +14,7 @@ def test_one_shell_writes_the_askpass_program_and_runs_the_command() -> None:
     with ours, closing(OpenSshProcess()) as process, mock.patch("subprocess.Popen", wraps=subprocess.Popen) as popen:
         process.start(["sh", "-c", 'test -x "$SSH_ASKPASS" && cat "$SSH_ASKPASS"'], theirs)
         assert ours.recv(4096).decode() == ASKPASS_SCRIPT
-    assert popen.call_count == 1
+    assert len(popen.call_args_list) == 1
 
 
 def test_a_slow_login_is_polled_rarely() -> None:
