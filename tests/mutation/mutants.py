@@ -21,7 +21,7 @@ _PLAUSIBLE_OPERATOR = re.compile(
 )
 """Matches the mistakes that a programmer could make. Others, such as `<<` for `+`, would mostly just crash."""
 _TEXT_CALL = re.compile(r"log\.\w+|.*\.(note|warn)|list_some")
-_TEXT_FUNCTION = re.compile(r"_?(describe|advise|format|explain)(_\w+)?")
+_TEXT_FUNCTION = re.compile(r"_?(advise|describe|explain|format|suggest)(_\w+)?")
 
 
 @dataclass(frozen=True)

@@ -55,6 +55,17 @@ def test_a_lost_url_fails_every_run_until_its_loss_is_accepted(cluster, lines, f
     cluster.bootstrap()  # what did not work before fails no run
 
 
+def test_a_url_that_fails_only_for_a_moment_is_not_lost(cluster):
+    def recover(_):
+        if cluster.user.url_requests > 3:  # three requests make the baseline
+            cluster.user.trigger = None
+
+    edit_ingress(cluster, ["connected", "answered", "unavailable"])
+    cluster.on_question = recover
+    cluster.bootstrap()
+    assert (cluster.user.url_requests, cluster.baselines) == (9, {})
+
+
 def test_accepting_the_announced_loss_of_one_app_does_not_cover_another(cluster):
     cluster.apps["/old"] = app("/old", urls=[url("https://old.example/", "old.example")])
     ingress, served = cluster.hosts["m1"], (make_certificate("old.example"),)
