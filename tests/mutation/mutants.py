@@ -4,6 +4,7 @@ import ast
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from random import Random
 
@@ -36,7 +37,12 @@ class Mutant:
         return f"{self.path}:{self.line} {self.operator.removeprefix('core/')} #{self.occurrence}"
 
     def mutate(self, source: str) -> str:
-        return mutate_code(source, get_operator(self.operator)(), self.occurrence)
+        return _mutate_source(source, self.operator, self.occurrence)
+
+
+@cache
+def _mutate_source(source: str, operator: str, occurrence: int) -> str:
+    return mutate_code(source, get_operator(operator)(), occurrence)
 
 
 def shuffle_mutants(seed: int) -> list[Mutant]:
