@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -214,6 +215,58 @@ def test_a_starting_agent_gives_up_data_only_on_demand(host: Host) -> None:
     assert asyncio.run(host.collector.delete_cheapest_valuable(WORK))
     assert host.removed == [Kind.OLD_SANDBOX, Kind.TRASH]
     assert not asyncio.run(host.collector.delete_cheapest_valuable(WORK)), "the disk is no longer full"
+
+
+def watch(host: Host, monkeypatch: pytest.MonkeyPatch, percents: dict[int, float], seconds: int) -> list[float]:
+    """Let the collector poll a disk that gets this full in these seconds. Return when its rounds began."""
+    rounds: list[float] = []
+    collect = host.collector.collect
+
+    async def note_round() -> None:
+        rounds.append(host.now)
+        await collect()
+
+    async def sleep(pause: float) -> None:
+        host.now += pause
+        if host.now > seconds:
+            raise TimeoutError
+        if host.now in percents:
+            host.fill(percents[int(host.now)])
+
+    async def call(function, *arguments):
+        return function(*arguments)
+
+    monkeypatch.setattr(host.collector, "collect", note_round)
+    monkeypatch.setattr(collector, "asyncio", Mock(sleep=sleep, to_thread=call))
+    with pytest.raises(TimeoutError):
+        asyncio.run(host.collector.run(interval=20, reserve=Mock()))
+    return rounds
+
+
+@pytest.mark.parametrize(
+    ("percents", "rounds"),
+    [
+        pytest.param({1: 79}, [], id="enough room"),
+        pytest.param({3: 85}, [3, 23], id="steady pressure"),
+        pytest.param({3: 85, 6: 85.5, 9: 87}, [3, 9], id="it keeps filling"),
+        pytest.param({3: 89.8, 6: 90.2}, [3, 6], id="the pressure rises"),
+        pytest.param({3: 95, 6: 85, 9: 70}, [3], id="the pressure falls"),
+        pytest.param({12: 100}, [12, 17, 22], id="full"),
+    ],
+)
+def test_rounds_are_repeated_early_only_on_a_disk_that_gets_worse_or_is_full(host, monkeypatch, percents, rounds):
+    assert watch(host, monkeypatch, percents, seconds=24) == rounds
+
+
+@pytest.mark.parametrize(("percent", "removed"), [(50, []), (95, [Kind.TRASH])])
+def test_the_wait_for_an_answer_begins_again_with_each_shortage(host, monkeypatch, percent, removed):
+    host.fill(100, Thing(Kind.IMAGE, 20, is_undecided=True), Thing(Kind.TRASH, 20))
+    watch(host, monkeypatch, {40: percent, 45: 100}, seconds=75)
+    assert host.removed == removed
+
+
+def test_a_missing_directory_gets_no_room() -> None:
+    assert not asyncio.run(Collector(0.1, lambda: 0.0).make_room(Path("/nonexistent/sandbox")))
 
 
 @pytest.mark.parametrize(

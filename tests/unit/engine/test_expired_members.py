@@ -41,3 +41,9 @@ def test_every_restarted_member_finds_a_quorum_and_a_full_renewal_is_never_refus
 
         if not any(member.stays_expired for member in states):
             assert set().union(*groups) == {name for name, member in members.items() if member.restarts}, members
+
+
+def test_a_member_that_is_down_starts_before_any_restart_although_another_has_expired():
+    members = {name: RollingMember("follower", True) for name in ("h1", "h2", "h3")}
+    members |= {"expired": RollingMember(MEMBER_EXPIRED, False), "down": RollingMember("", True)}
+    assert list_restarts(members) == [{"down"}, {"h1"}, {"h2"}, {"h3"}]

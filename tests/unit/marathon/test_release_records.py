@@ -10,6 +10,7 @@ from mesosctl.runtime.marathon.api.context import read_startup_check
 from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
 from mesosctl.shared.marathon_model import ValidationError, parse_app, put
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.own_labels import RESTARTED
 from tests.unit.marathon.release_site import OPEN, REFUSED, Site
 
 ROLL_BACK = StartupCheck(rolls_back=True, timeout_seconds=10, stable_seconds=1)
@@ -122,6 +123,26 @@ def test_scaling_may_add_a_standby_and_stops_it_first():
     site.release(None, instances=1)
     site.run(2)
     assert site.list_tasks("v1") == active
+
+
+@pytest.mark.parametrize(("seconds_leading", "has_standby"), [(0, False), (40, True)])
+def test_a_new_leader_does_not_take_a_task_that_is_being_killed_for_a_standby(seconds_leading, has_standby):
+    site = Site(instances=2, age=70).fail_over()
+    site.answers |= {site.list_tasks("v1")[0]: REFUSED, "v2": REFUSED}
+    site.run(seconds_leading)
+    site.release(cmd="v2")
+    site.run(3)
+    required_of_each = site.marathon.release_records.list_required_ports(site.marathon.apps["/web"])
+    assert required_of_each == (() if has_standby else (0,))
+
+
+def test_a_restart_that_has_to_protect_an_older_version_is_not_rolled_back_to_it():
+    site = Site(healthChecks=HEALTH_CHECKS, answers={"v2": REFUSED})
+    site.release(None, cmd="v2")
+    site.run(3)
+    site.release(ROLL_BACK, labels={RESTARTED: "1"})
+    site.run(18)
+    assert (site.diagnosis.release.state, site.marathon.apps["/web"].cmd, site.routed) == ("failed", "v2", ["v1"])
 
 
 @pytest.mark.parametrize("answer", [OPEN, REFUSED])

@@ -49,3 +49,19 @@ def test_without_a_rollback_the_apps_that_work_keep_their_new_version():
     outcomes = list_outcomes(site)
     assert [outcomes[id][1:] for id in ("/api", "/worker")] == [("v2",), ("v2",)]
     assert outcomes["/web"][:2] == ("failed", "v1")
+
+
+def test_no_app_succeeds_while_another_of_its_request_may_still_fail():
+    site, _ = release_all(StartupCheck(rolls_back=True, stable_seconds=5))
+    site.run(1)
+    marathon = site.marathon
+    scaled = put(marathon.root, update_app(marathon.apps["/worker"], {"instances": 100}, partial=True))
+    site.resources = lambda: "cpus:0.1;mem:1"
+    marathon.commit_update(marathon.plan_update(marathon.root, scaled), force=True)
+    site.run(15)
+    assert [outcome[0] for outcome in list_outcomes(site).values()] == ["deploying"] * 3
+
+    scaled = put(marathon.root, update_app(marathon.apps["/worker"], {"instances": 1}, partial=True))
+    marathon.commit_update(marathon.plan_update(marathon.root, scaled), force=True)
+    site.run(10)
+    assert list_outcomes(site) == dict.fromkeys(APPS, ("succeeded", "v2"))

@@ -100,6 +100,12 @@ def test_a_new_app_that_fails_twice_fails_the_run_until_the_revert(cluster):
     assert not cluster.baselines
 
 
+def test_the_failure_of_a_new_app_can_be_accepted(cluster):
+    edit_marathon(cluster, lastTaskFailure={"version": VERSION, "message": "it has crashed"})
+    assert "warning: accepted: a new app does not start" in cluster.bootstrap("--accept", "lost-launch")
+    assert not cluster.baselines
+
+
 @pytest.mark.parametrize(
     ("refusal", "full", "code"), [("", (), 1), ("", AGENTS, 0), ("over-limit", (), 0), ("invalid", (), 1)]
 )
@@ -152,3 +158,15 @@ def test_a_certificate_needs_the_name_the_dates_and_only_our_own_signature():
     assert "not for this name" in find_flaw(good, "y.x.a.test")
     assert "valid only from" in find_flaw(other, "x.a.test")
     assert "has not signed" in find_flaw(good, "x.a.test", other)
+
+
+def test_a_name_is_asked_for_in_both_schemes_and_a_service_port_in_its_own(cli):
+    Path("inventory.yaml").write_text("name: c\nmasters: [192.0.2.1]\nagents: [192.0.2.1]\ningresses: [192.0.2.1]\n")
+    optional = url("http://optional.test/", "optional.test") | {"required": False}
+    listed = [optional, url("https://a.test:8443/x", "a.test"), url("tcp://192.0.2.1:10000")]
+    requests = urls.list_requests(load_inventory(Path("inventory.yaml")), [app("/a", urls=listed)])
+    assert [(request.scheme, request.name, request.service_port, request.path) for request in requests] == [
+        ("http", "a.test", 0, "/x"),
+        ("https", "a.test", 0, "/x"),
+        ("tcp", "", 10000, "/"),
+    ]
