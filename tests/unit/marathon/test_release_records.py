@@ -99,6 +99,19 @@ def test_cancelling_a_rollback_does_not_bring_the_failed_version_back():
     assert (site.commands, site.diagnosis.release.state) == (["v1"], "rolled-back")
 
 
+def test_no_rollback_takes_a_host_name_from_the_app_that_has_it_by_now():
+    labels = {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "a.test"}
+    site = Site(labels=labels, answers={"v2": REFUSED})
+    site.release(ROLL_BACK, cmd="v2", labels={})
+    site.put({"id": "new", "cmd": "v1", "cpus": 1, "mem": 32, "portDefinitions": [{"port": 0}], "labels": labels})
+    for _ in range(16):
+        site.marathon.note_ingress()
+        site.run(1)
+    release = site.diagnosis.release
+    assert (release.state, site.marathon.apps["/web"].cmd) == ("failed", "v2")
+    assert release.note.startswith("the earlier version is no longer valid")
+
+
 def test_a_new_app_is_left_to_the_client():
     site = Site()
     marathon = site.marathon

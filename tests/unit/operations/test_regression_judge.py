@@ -128,3 +128,13 @@ def test_an_executors_exit_is_blamed_on_the_restart_only_if_it_would_have_waited
     restarts = AgentRestarts(scene.judge, store_baseline=Mock(), lacks_answers=lambda: False)
     restarts.confirm(["a1"])
     assert (restarts.admit(["a2"]), "a1" in scene.baseline.unchecked_agents) == ([] if is_blamed else ["a2"], is_blamed)
+
+
+def test_agents_after_the_first_one_that_has_started_a_task_are_not_waited_for(scene):
+    scene.observer.observe, scene.observer.try_launch.return_value = Mock(return_value={}), LaunchResult(host="a1")
+    scene.baseline.unchecked_agents = {"a1": [], "a2": []}
+    restarts = AgentRestarts(scene.judge, store_baseline=Mock(), lacks_answers=lambda: False)
+    restarts.confirm(["a1"])
+    restarts.confirm(["a2"])
+    assert len(scene.observer.observe.call_args_list) == len(scene.observer.try_launch.call_args_list) == 1
+    assert scene.baseline.unchecked_agents == {}

@@ -14,16 +14,16 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role, Ssh
 from mesosctl.operations.backup import server_files, trees
-from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance
+from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance, Znode
 from mesosctl.operations.backup.volumes import SavedData
-from mesosctl.operations.recovery import outgrowing, recover_quorum, restore
+from mesosctl.operations.recovery import orphaned_workloads, outgrowing, recover_quorum, restore
 from mesosctl.operations.recovery.apps import secrets
 from mesosctl.operations.recovery.apps.operation import RestoreApps
 from mesosctl.operations.recovery.apps.secrets import ComparedSecret, SecretState
 from mesosctl.problems.accepted import Accepted
 from mesosctl.runtime.marathon.store.records import encode_value
 from mesosctl.shared import secret_cipher
-from mesosctl.shared.marathon_model import parse_pod
+from mesosctl.shared.marathon_model import parse_app, parse_pod
 from tests.unit.components.ensembles import member
 from tests.unit.operations.stored_trees import tree
 
@@ -146,8 +146,48 @@ RESERVATION = {"confirmed": True, "volumes": [{"path": "data", "id": "v"}]}
 
 
 def store_instance(**fields):
-    record = {"app": ["/db", "v1"], "goal": "Running", "agent": {"id": "S0", "host": "h1"}, **fields}
+    record = {"app": ["/db", "v1"], "goal": "Running", "incarnation": 1, "agent": {"id": "S0", "host": "h1"}, **fields}
     return tree({"instance:db.1": encode_value(record)})
+
+
+def store_apps(*ids):
+    nodes = {f"app:{id}@v1": encode_value(parse_app({"id": id, "cmd": "run"})) for id in ids}
+    return tree(nodes | {f"app:{id}": b'"v1"' for id in ids})
+
+
+@pytest.fixture
+def plan_restore(monkeypatch, tmp_path):
+    """Return a function that plans the restore of /db into a cluster whose Marathon has the nodes `present`."""
+
+    def plan(present, *, is_outgrowing=False, saved=None):
+        monkeypatch.setattr(restore.znodes, "open_zookeeper", MagicMock())
+        monkeypatch.setattr(trees, "read_all", lambda *_: Data(tree({}), present))
+        monkeypatch.setattr(orphaned_workloads, "gather_workloads", lambda _: orphaned_workloads.Workloads())
+        monkeypatch.setattr(outgrowing, "is_outgrowing", lambda *_: is_outgrowing)
+        monkeypatch.setattr(outgrowing, "adapt_backup", lambda cluster, data, *_: replace(MIGRATION, data=data))
+        context = Mock(cluster=replace(CLUSTER, state_dir=tmp_path), facts={})
+        operation = restore.Restore(Data(tree({}), store_apps("/db")), "today", saved=saved)
+        return operation._build_plan(context, zookeeper_serves=True)
+
+    return plan
+
+
+def test_only_a_move_to_another_mesos_needs_an_empty_cluster_and_it_can_be_resumed(plan_restore):
+    present = store_apps("/db", "/new")
+    assert plan_restore(present).lost.apps == ("/new",)
+    with pytest.raises(RefusedError, match="needs an empty cluster"):
+        plan_restore(present, is_outgrowing=True)
+    interrupted = present | {trees.REGISTRY: Znode(trees.UNFINISHED_MARK + b"[]")}
+    assert plan_restore(interrupted, is_outgrowing=True).resumed
+
+
+def test_a_restore_that_was_interrupted_while_filling_fills_only_the_rest(plan_restore):
+    volumes = [SavedVolume(app="/db", instance=id, path="data", id="v", host="h1") for id in ("db.0", "db.1")]
+    present = store_apps("/db", "/new") | store_instance(reservation=RESERVATION, hold={"reason": "this restore"})
+    plan = plan_restore(present, saved=SavedData(volumes, Mock(size=lambda _: 100), "this restore"))
+    assert (plan.only_volumes_remain, plan.resumed, plan.lost.apps, plan.filled) == (True, True, (), volumes[1:])
+    assert [(fill.size, fill.volume_id) for fill in plan.fills] == [(100, "v")]
+    assert not plan_restore(present, saved=SavedData(volumes, Mock(), "another restore")).only_volumes_remain
 
 
 @pytest.mark.parametrize(

@@ -79,7 +79,9 @@ def test_accepting_the_announced_loss_of_one_app_does_not_cover_another(cluster)
 
 def test_a_name_that_waits_for_acme_is_not_checked(cluster):
     edit_ingress(cluster, ["connected", "answered", *make_certificate("fallback").splitlines()])
-    assert "the certificate is not for this name" in cluster.bootstrap(expect=1)
+    said = cluster.bootstrap(expect=1)
+    assert "https://shop.apps.example/ of /web on m1: the certificate is not for this name" in said
+    assert "http://shop.apps.example/" not in said
     cluster.set("ingress.acme", {"accept_terms": True})
     assert "not checked: it waits for a certificate from ACME" in cluster.bootstrap()
 
