@@ -144,9 +144,10 @@ def test_older_data_stay_if_only_young_trash_could_relieve_the_disk(host: Host) 
     assert host.collect() == []
 
 
-def test_recent_logs_stay_if_they_take_hardly_any_space(host: Host) -> None:
-    host.fill(93, Thing(Kind.RECENT_SANDBOX, 0.1), Thing(Kind.CONTAINER_WITH_DATA, 5))
-    assert host.collect() == [Kind.CONTAINER_WITH_DATA]
+@pytest.mark.parametrize(("percent", "deleted"), [(0.4, []), (0.6, [Kind.RECENT_SANDBOX])])
+def test_recent_logs_stay_if_they_take_hardly_any_space(host: Host, percent: float, deleted: list[Kind]) -> None:
+    host.fill(93, Thing(Kind.RECENT_SANDBOX, percent), Thing(Kind.CONTAINER_WITH_DATA, 5))
+    assert host.collect() == [*deleted, Kind.CONTAINER_WITH_DATA]
 
 
 def test_the_image_of_a_removed_container_goes_before_the_trash(host: Host) -> None:

@@ -16,7 +16,7 @@ from mesosctl.facts.java import JavaFacts
 from mesosctl.facts.network import IpRoute, parse_interface
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.system import Java
-from mesosctl.resources.types import File, Packages
+from mesosctl.resources.types import Command, File, Packages
 from mesosctl.tasks.docker import bridge, engine, first_start, removal
 from mesosctl.tasks.safety_checks import packages
 from mesosctl.tasks.system import java, limits
@@ -100,6 +100,15 @@ def test_the_drop_in_is_written_before_the_package_starts_docker():
     first, *others = engine.resources(CLUSTER, HOST, read_facts(GUESTS))
     assert first.id.endswith("mesosctl-bridges.conf")
     assert [item.may_go_early for item in others if isinstance(item, Packages)] == [False]
+
+
+@pytest.mark.parametrize(("path", "reloads"), [("/usr/bin/dockerd", ["systemctl daemon-reload"]), ("", [])])
+def test_systemd_reads_the_drop_in_before_an_installed_docker_first_starts(path, reloads):
+    facts = read_facts(GUESTS)
+    resources = first_start.build_protection(
+        CLUSTER, HOST, replace(facts, docker_engine=replace(facts.docker_engine, path=path))
+    )
+    assert [item.apply for item in resources if isinstance(item, Command)] == reloads
 
 
 def test_an_edited_drop_in_is_kept():
@@ -273,6 +282,7 @@ WITH_SECOND_JAVA = add_java(INSTALLED, "", zookeeper_home=OUR_HOME)
         ("openjdk-17-jre-headless", WITH_SECOND_JAVA, "/usr/lib/jvm/java-17-openjdk-amd64", ""),
         ("temurin-17-jre", WITH_SECOND_JAVA, OUR_HOME, ""),
         ("none", WITH_SECOND_JAVA, "", ""),
+        ("none", JAVA_8, "", ""),
         ("openjdk-17-jre-headless", add_java(INSTALLED, ""), "", ""),
         ("openjdk-17-jre-headless", DEBIAN, "", ""),
         ("openjdk-17-jre-headless", JAVA_8, "/usr/lib/jvm/java-17-openjdk-amd64", "update-alternatives"),

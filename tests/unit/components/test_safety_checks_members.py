@@ -10,7 +10,17 @@ from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.record import Member, Record
-from mesosctl.tasks.safety_checks import distribution, docker, identity, marathon, membership
+from mesosctl.model.state import ClusterState
+from mesosctl.tasks.safety_checks import (
+    distribution,
+    docker,
+    identity,
+    marathon,
+    membership,
+    state_folder,
+    zookeeper_members,
+)
+from tests.unit.components import ensembles
 
 DEBIAN = make_typical_facts("debian")
 SERVER = Host(name="m1", address="192.0.2.1", roles=frozenset({Role.MASTER, Role.MARATHON}))
@@ -110,3 +120,20 @@ def test_an_interrupted_change_of_marathons_path_is_still_refused_for_the_hosts_
     paths = {"m1": cluster.marathon.zk_path, "m2": "/former"}
     facts = {name: install(marathon=ServiceConfiguration(started=True, zk_path=paths[name])) for name in paths}
     assert [refusal.id for refusal in marathon.find_refusals(cluster, facts)] == ["marathon-zk-path"]
+
+
+def test_shared_secrets_are_found_behind_the_folders_of_unrelated_clusters(tmp_path, monkeypatch):
+    for name, authority in {"a": "other", "c": "ours", "twin": "ours"}.items():
+        state = ClusterState(tmp_path / name)
+        state.authorities.parent.mkdir(parents=True)
+        state.authorities.write_text(authority)
+        state.record.touch()
+    monkeypatch.setattr(state_folder, "read_cached", lambda state: Record(id=state.folder.name, name=state.folder.name))
+    [warning] = state_folder.find_clusters_sharing_secrets(replace(make_cluster(), state_dir=tmp_path / "c"))
+    assert "this cluster and twin" in warning.text
+
+
+def test_a_server_of_release_34_is_judged_by_the_members_that_it_still_runs_with():
+    facts = {f"z{n}": ensembles.member(n, [1, 2, 3], version="3.4.13", pending=True) for n in (2, 3)}
+    refusals = zookeeper_members.find_refusals(ensembles.cluster([1, 2, 3]), facts | {"z1": ensembles.NEW})
+    assert [(refusal.id, refusal.hosts) for refusal in refusals] == [("zookeeper-id", ("z1",))]

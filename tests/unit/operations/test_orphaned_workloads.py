@@ -1,5 +1,6 @@
 """Which tasks and volumes a restored Marathon gives up, and how long `restore` waits for their release."""
 
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import MagicMock, Mock
 
@@ -7,6 +8,8 @@ import pytest
 
 from mesosctl.clients.volumes import AgentReport, Volume
 from mesosctl.errors import MesosctlError
+from mesosctl.facts import make_typical_facts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.recovery import orphaned_workloads
@@ -37,6 +40,28 @@ def test_marathon_releases_only_unknown_volumes_that_may_be_its_own(framework_id
     losses = orphaned_workloads.compute_losses(context, workloads, Data({}, {}), framework_id, former="F2")
     assert [volume.framework_id for volume in losses.volumes] == released
     assert [volume.framework_id for volume in losses.ownerless] == ownerless
+
+
+def gather(report, resources=""):
+    agent = ServiceConfiguration(flags={"resources": resources})
+    facts = replace(make_typical_facts("debian"), mesos=MesosFacts(agent=agent))
+    context = MagicMock(cluster=CLUSTER, facts={"a1": facts})
+    context.apis.return_value.__enter__.return_value.agent_reports = lambda _: [report]
+    return orphaned_workloads.gather_workloads(context)
+
+
+@pytest.mark.parametrize(
+    ("resources", "unasked"), [("cpus:2", ()), ("file:///etc/resources", ("a1",)), ('[{"source": {}}]', ("a1",))]
+)
+def test_a_silent_agent_may_have_unknown_volumes_if_it_may_have_further_disks(resources, unasked):
+    assert gather(AgentReport("a1", error=MesosctlError("no answer")), resources).unasked == unasked
+    assert gather(AgentReport("a1"), resources).unasked == ()
+
+
+def test_marathons_former_ids_are_known_from_its_tasks_and_from_its_volumes():
+    tasks = (Mock(framework="marathon", framework_id="F1"), Mock(framework="spark", framework_id="F3"))
+    workloads = gather(AgentReport("a1", tasks=tasks, volumes=(make_volume("db#1", "F2"),)))
+    assert (workloads.summary.frameworks, workloads.tasks) == ({"F1", "F2"}, tasks[:1])
 
 
 class Release:

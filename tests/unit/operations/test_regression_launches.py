@@ -150,3 +150,8 @@ def test_agents_count_as_dead_only_if_the_leaders_host_could_try_them(master):
     try_connections.side_effect = [{(A2.address, 5051): "refused"}, MesosctlError("the login has failed")]
     assert launches.find_dead_agents(CLUSTER, LEADER, [A1, A2]) == {"a2"}
     assert launches.find_dead_agents(CLUSTER, LEADER, [A1, A2]) == set()
+
+
+def test_only_the_awaited_agents_are_blamed_for_missing_offers(master):
+    del master.offered["a2"]
+    assert list_faults(launches.try_launch(CLUSTER, LEADER, {}, candidates=(A1, A2), awaited=(A1,))) == set()

@@ -1,5 +1,6 @@
 """What the test app of an edit concludes from Marathon's answers, and that it is deleted again."""
 
+import json
 from unittest.mock import Mock
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from mesosctl.clients.probe_app import PROBE_APP, PROBE_LABEL
 from mesosctl.operations.regressions import probe_app
 from mesosctl.operations.regressions.probe_app import Outcome, ProbeApp
+from mesosctl.shared.marathon_model import parse_app
 
 OURS = {"id": PROBE_APP, "version": "new", "labels": {PROBE_LABEL: "true"}}
 HEALTHY = OURS | {"tasks": [{}], "tasksHealthy": 1}
@@ -18,6 +20,7 @@ class FakeMarathon:
     def __init__(self):
         self.now, self.states, self.deleted_at, self.seconds_to_delete = 0.0, {0: HEALTHY}, None, 0
         self.statuses = {"POST": 201, "GET": 200, "DELETE": 200}
+        self.posted = None
 
     def monotonic(self):
         return self.now
@@ -29,6 +32,8 @@ class FakeMarathon:
         if path == "/v2/deployments":
             is_deleting = self.now < self.deleted_at + self.seconds_to_delete
             return 200, [{"affectedApps": ["/other"]}, *[{"affectedApps": [PROBE_APP]}] * is_deleting]
+        if (method, path) == ("POST", "/v2/apps"):
+            self.posted = json.loads(body)
         if method == "DELETE":
             self.deleted_at = self.now
         return self.statuses[method], {"app": self.states[max(second for second in self.states if second <= self.now)]}
@@ -99,3 +104,9 @@ def test_the_deletion_is_awaited_but_not_for_ever(marathon, seconds, waited):
     marathon.seconds_to_delete = seconds
     ProbeApp(Mock()).delete()
     assert marathon.now == waited
+
+
+def test_the_app_checks_its_only_port_and_asks_for_no_particular_one(marathon):
+    ProbeApp(Mock()).try_start(None)
+    app = parse_app(marathon.posted)
+    assert [app.portDefinitions[check.portIndex].port for check in app.healthChecks] == [0]

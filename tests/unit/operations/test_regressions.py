@@ -166,6 +166,7 @@ def test_a_run_with_an_empty_plan_still_makes_the_check(cluster, monkeypatch):
     monkeypatch.setattr(questions, "require_operator", lambda *_: None)
     monkeypatch.setattr(bootstrap, "require_operator", lambda: None)
     assert "a2: lost-offers" in cluster.bootstrap(command=["bootstrap"], expect=1)
+    assert cluster.baselines, "the next run must fail too"
     cluster.bootstrap("--accept", "lost-offers", command=["bootstrap"])
     assert cluster.baselines == {}
 

@@ -66,6 +66,9 @@ class FakeCluster:
             instances.append(SavedInstance(id=id, hostname=f"db-{number}", is_suspended=False, volumes=[volume]))
         self.saved = SavedApp(spec=parse_app(definition), instances=instances, lacks_data=not ids)
 
+    def select_apps(self, data, saved_volumes, selection):
+        return [self.saved if saved_volumes else replace(self.saved, instances=[], lacks_data=True)]
+
     def deploy(self, **fields):
         """Run the instances a and b, with `fields` as the state of b."""
         self.apps["/db"] = DB
@@ -178,7 +181,7 @@ def cluster(monkeypatch, tmp_path):
     connection = Mock(list_ids=lambda: list(cluster.apps))
     connection.marathon.group = lambda _: {"id": "/", "groups": [], "apps": list(cluster.apps.values())}
     monkeypatch.setattr(operation.ClusterConnection, "open_through_ssh", lambda _: connection)
-    monkeypatch.setattr(saved_apps, "select", lambda *_: [cluster.saved])
+    monkeypatch.setattr(saved_apps, "select", cluster.select_apps)
     monkeypatch.setattr(operation, "measure_holdings", lambda _: ())
     monkeypatch.setattr(VolumeUsers, "ask", cluster.take_snapshot)
     monkeypatch.setattr(comeback, "ApplyApps", cluster.make_release)
@@ -351,6 +354,19 @@ def test_a_definition_that_marathon_would_reject_is_refused_before_any_change(cl
     with pytest.raises(RefusedError) as raised:
         cluster.plan()
     assert advice in raised.value.fix
+
+
+def test_what_an_old_marathon_cannot_restore_needs_consent(cluster):
+    plan = cluster.plan()
+    app = replace(plan.apps[0], comeback=replace(plan.apps[0].comeback, is_never_root=True))
+    plan = replace(plan, apps=[app], is_marathon_current=False)
+    assert cluster.list_refusals(plan) == [("gained-rights", True), ("lost-features", True)]
+
+
+def test_replacing_data_that_the_trash_could_not_keep_needs_consent(cluster):
+    cluster.deploy()
+    cluster.volumes[0] = replace(cluster.volumes[0], trash_room=SIZE)
+    assert cluster.list_refusals(cluster.plan(replaces=True)) == [("lost-volumes", True)]
 
 
 def test_a_missing_secret_alone_is_restored_but_never_over_a_new_one(cluster, monkeypatch):

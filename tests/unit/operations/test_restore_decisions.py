@@ -181,6 +181,15 @@ def test_only_a_move_to_another_mesos_needs_an_empty_cluster_and_it_can_be_resum
     assert plan_restore(interrupted, is_outgrowing=True).resumed
 
 
+def test_an_app_that_was_deployed_while_the_operator_read_the_plan_stops_the_restore(plan_restore):
+    plan = plan_restore(store_apps("/db"))
+    plan_restore(store_apps("/db", "/new"))
+    context = Mock(cluster=CLUSTER, facts={}, shows_preview=True, accepted=Accepted())
+    with pytest.raises(restore.RestoreRefusal) as raised:
+        restore.Restore(Data(tree({}), store_apps("/db")), "today").apply(plan, context)
+    assert raised.value.plan.lost.apps == ("/new",)
+
+
 def test_a_restore_that_was_interrupted_while_filling_fills_only_the_rest(plan_restore):
     volumes = [SavedVolume(app="/db", instance=id, path="data", id="v", host="h1") for id in ("db.0", "db.1")]
     present = store_apps("/db", "/new") | store_instance(reservation=RESERVATION, hold={"reason": "this restore"})
@@ -222,6 +231,7 @@ def test_no_second_ensemble_is_built_beside_servers_that_may_run(monkeypatch, ss
     monkeypatch.setattr(recover_quorum, "raise_if_failed", Mock())
     problems = recover_quorum.RecoverQuorum(cluster, ["h2", "h3"])._find_signs_of_life(context)
     assert [name for problem in problems for name in problem.hosts] == alive
+    assert not any("it can stay" in problem.fix for problem in problems), "that needs a login to the host"
 
 
 @pytest.mark.parametrize(
