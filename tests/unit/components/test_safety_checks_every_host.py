@@ -7,7 +7,7 @@ import pytest
 
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
-from mesosctl.facts.zookeeper import ZooKeeperFacts
+from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Mesos, MesosAgent, MesosMaster, Role
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
@@ -27,7 +27,15 @@ def install(host, **mesos):
 
 BUSY = install(LAST, tasks=("web.1",))
 FOREIGN_ZOOKEEPER = replace(make_typical_facts("redhat"), zookeeper=ZooKeeperFacts(config="read", version="3.5.0"))
+ONLY_A_LOG = ZooKeeperFacts(
+    config="read",
+    ours=True,
+    without_snapshot=frozenset({"/data"}),
+    settings={"dataDir": "/data"},
+    directories={"/data": DataDirectory(path="/data", logs=True, commits=True)},
+)
 DANGERS = {
+    "zookeeper-snapshot": (Mesos(), replace(NEW, zookeeper=ONLY_A_LOG)),
     "mesos-kernel": (Mesos(), replace(NEW, kernel="3.10.0")),
     "zookeeper-package": (Mesos(), FOREIGN_ZOOKEEPER),
     "mesos-registry": (Mesos(zk_path="/other"), BUSY),

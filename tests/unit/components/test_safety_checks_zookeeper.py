@@ -150,6 +150,7 @@ def test_empty_servers_do_not_outvote_the_data_that_a_reset_has_kept() -> None:
     facts = {"z1": NEW, "z2": NEW, "z3": kept}
     (refusal,) = zookeeper_members.check_data_kept_by_reset(cluster([1, 2, 3]), facts, facts)
     assert "--limit z3,z1" in refusal.fix
+    assert refusal.may_be_accepted
     assert not list(zookeeper_members.check_data_kept_by_reset(cluster([1, 2, 3]), facts, ["z3", "z1"]))
 
 

@@ -1,6 +1,8 @@
 """Which states of the services count as a fault after an edit."""
 
+from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -63,3 +65,9 @@ def test_a_resolver_is_at_fault_for_losing_marathon_but_not_for_a_broken_app(cod
     resolver = ResolverState(resolving=True, findings=(ResolverFinding(code=code, message="trouble"),))
     expected = {Ability(Role.NAMES, Kind.CONNECTS, "m1"): "reports: trouble"} if is_fault else {}
     assert find_faults(make_status(Role.NAMES, resolver)) == expected
+
+
+def test_the_other_services_of_an_agents_host_are_judged_too():
+    agent, resolver = make_status(Role.AGENT, Mock()), make_status(Role.NAMES, ResolverState(resolving=False))
+    both = replace(agent, services=agent.services + resolver.services, standings=agent.standings | resolver.standings)
+    assert find_faults(both) == {Ability(Role.NAMES, Kind.SERVES, "m1"): "does not serve"}

@@ -111,6 +111,24 @@ def test_tasks_that_had_lost_their_agents_address_are_not_blamed(cluster, device
     assert ("no longer has the address 192.0.2.99" in said) is is_excused
 
 
+def test_the_repetition_of_an_edit_does_not_start_a_service_that_somebody_has_stopped(cluster):
+    cluster.stopped = {("m2", MARATHON)}
+    cluster.set("marathon.flags.task_launch_timeout", 400000)
+    press_ctrl_c_at(cluster, "m3", MARATHON)
+    cluster.bootstrap(expect=130)
+
+    apply, started = cluster._apply, set()
+
+    def note_starts(name, resource, *others):
+        if getattr(resource, "start", False) and resource.name == MARATHON:
+            started.add(name)
+        return apply(name, resource, *others)
+
+    cluster._apply = note_starts
+    cluster.bootstrap()
+    assert started == {"m1", "m3"}
+
+
 def test_an_interrupted_repair_continues(cluster):
     cluster.set(*MISTAKES["marathon exits"])
     cluster.bootstrap(expect=1)

@@ -363,6 +363,12 @@ def test_what_an_old_marathon_cannot_restore_needs_consent(cluster):
     assert cluster.list_refusals(plan) == [("gained-rights", True), ("lost-features", True)]
 
 
+@pytest.mark.parametrize(("hostname", "needs_renaming"), [("db-0", False), ("db-1", True)])
+def test_a_single_instance_is_renamed_unless_it_gets_its_name_anyway(cluster, hostname, needs_renaming):
+    cluster.saved = replace(cluster.saved, instances=[replace(cluster.saved.instances[0], hostname=hostname)])
+    assert cluster.plan().apps[0].refill.needs_renaming == needs_renaming
+
+
 def test_replacing_data_that_the_trash_could_not_keep_needs_consent(cluster):
     cluster.deploy()
     cluster.volumes[0] = replace(cluster.volumes[0], trash_room=SIZE)
