@@ -10,6 +10,7 @@ from mesosctl.runtime.marathon.api.context import read_startup_check
 from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
 from mesosctl.shared.marathon_model import ValidationError, parse_app, put
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.own_labels import RESTARTED
 from tests.unit.marathon.release_site import OPEN, REFUSED, Site
 
 ROLL_BACK = StartupCheck(rolls_back=True, timeout_seconds=10, stable_seconds=1)
@@ -98,6 +99,19 @@ def test_cancelling_a_rollback_does_not_bring_the_failed_version_back():
     assert (site.commands, site.diagnosis.release.state) == (["v1"], "rolled-back")
 
 
+def test_no_rollback_takes_a_host_name_from_the_app_that_has_it_by_now():
+    labels = {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "a.test"}
+    site = Site(labels=labels, answers={"v2": REFUSED})
+    site.release(ROLL_BACK, cmd="v2", labels={})
+    site.put({"id": "new", "cmd": "v1", "cpus": 1, "mem": 32, "portDefinitions": [{"port": 0}], "labels": labels})
+    for _ in range(16):
+        site.marathon.note_ingress()
+        site.run(1)
+    release = site.diagnosis.release
+    assert (release.state, site.marathon.apps["/web"].cmd) == ("failed", "v2")
+    assert release.note.startswith("the earlier version is no longer valid")
+
+
 def test_a_new_app_is_left_to_the_client():
     site = Site()
     marathon = site.marathon
@@ -122,6 +136,26 @@ def test_scaling_may_add_a_standby_and_stops_it_first():
     site.release(None, instances=1)
     site.run(2)
     assert site.list_tasks("v1") == active
+
+
+@pytest.mark.parametrize(("seconds_leading", "has_standby"), [(0, False), (40, True)])
+def test_a_new_leader_does_not_take_a_task_that_is_being_killed_for_a_standby(seconds_leading, has_standby):
+    site = Site(instances=2, age=70).fail_over()
+    site.answers |= {site.list_tasks("v1")[0]: REFUSED, "v2": REFUSED}
+    site.run(seconds_leading)
+    site.release(cmd="v2")
+    site.run(3)
+    required_of_each = site.marathon.release_records.list_required_ports(site.marathon.apps["/web"])
+    assert required_of_each == (() if has_standby else (0,))
+
+
+def test_a_restart_that_has_to_protect_an_older_version_is_not_rolled_back_to_it():
+    site = Site(healthChecks=HEALTH_CHECKS, answers={"v2": REFUSED})
+    site.release(None, cmd="v2")
+    site.run(3)
+    site.release(ROLL_BACK, labels={RESTARTED: "1"})
+    site.run(18)
+    assert (site.diagnosis.release.state, site.marathon.apps["/web"].cmd, site.routed) == ("failed", "v2", ["v1"])
 
 
 @pytest.mark.parametrize("answer", [OPEN, REFUSED])

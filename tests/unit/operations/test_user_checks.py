@@ -56,6 +56,17 @@ def test_a_lost_url_fails_every_run_until_its_loss_is_accepted(cluster, lines, f
     cluster.bootstrap()  # what did not work before fails no run
 
 
+def test_a_url_that_fails_only_for_a_moment_is_not_lost(cluster):
+    def recover(_):
+        if cluster.user.url_requests > 3:  # three requests make the baseline
+            cluster.user.trigger = None
+
+    edit_ingress(cluster, ["connected", "answered", "unavailable"])
+    cluster.on_question = recover
+    cluster.bootstrap()
+    assert (cluster.user.url_requests, cluster.baselines) == (9, {})
+
+
 def test_accepting_the_announced_loss_of_one_app_does_not_cover_another(cluster):
     cluster.apps["/old"] = app("/old", urls=[url("https://old.example/", "old.example")])
     ingress, served = cluster.hosts["m1"], (make_certificate("old.example"),)
@@ -69,7 +80,9 @@ def test_accepting_the_announced_loss_of_one_app_does_not_cover_another(cluster)
 
 def test_a_name_that_waits_for_acme_is_not_checked(cluster):
     edit_ingress(cluster, ["connected", "answered", *make_certificate("fallback").splitlines()])
-    assert "the certificate is not for this name" in cluster.bootstrap(expect=1)
+    said = cluster.bootstrap(expect=1)
+    assert "https://shop.apps.example/ of /web on m1: the certificate is not for this name" in said
+    assert "http://shop.apps.example/" not in said
     cluster.set("ingress.acme", {"accept_terms": True})
     assert "not checked: it waits for a certificate from ACME" in cluster.bootstrap()
 
@@ -94,6 +107,12 @@ def test_a_new_app_that_fails_twice_fails_the_run_until_the_revert(cluster):
     assert (cluster.user.deployments, cluster.user.url_requests, PROBE_APP in cluster.apps) == (3, 0, False)
     cluster.revert()
     cluster.bootstrap()
+    assert not cluster.baselines
+
+
+def test_the_failure_of_a_new_app_can_be_accepted(cluster):
+    edit_marathon(cluster, lastTaskFailure={"version": VERSION, "message": "it has crashed"})
+    assert "warning: accepted: a new app does not start" in cluster.bootstrap("--accept", "lost-launch")
     assert not cluster.baselines
 
 
@@ -149,3 +168,15 @@ def test_a_certificate_needs_the_name_the_dates_and_only_our_own_signature():
     assert "not for this name" in find_flaw(good, "y.x.a.test")
     assert "valid only from" in find_flaw(other, "x.a.test")
     assert "has not signed" in find_flaw(good, "x.a.test", other)
+
+
+def test_a_name_is_asked_for_in_both_schemes_and_a_service_port_in_its_own(cli):
+    Path("inventory.yaml").write_text("name: c\nmasters: [192.0.2.1]\nagents: [192.0.2.1]\ningresses: [192.0.2.1]\n")
+    optional = url("http://optional.test/", "optional.test") | {"required": False}
+    listed = [optional, url("https://a.test:8443/x", "a.test"), url("tcp://192.0.2.1:10000")]
+    requests = urls.list_requests(load_inventory(Path("inventory.yaml")), [app("/a", urls=listed)])
+    assert [(request.scheme, request.name, request.service_port, request.path) for request in requests] == [
+        ("http", "a.test", 0, "/x"),
+        ("https", "a.test", 0, "/x"),
+        ("tcp", "", 10000, "/"),
+    ]
