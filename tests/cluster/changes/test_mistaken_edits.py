@@ -118,14 +118,15 @@ def test_offers_must_be_of_use_to_the_same_apps_as_before(cluster):
 
 
 def test_new_ports_are_checked_at_both_ends_and_not_blamed(cluster):
+    # An earlier edit has crashed a task of the app, and the URLs of such an app are not checked.
+    cluster.mesosctl("app", "destroy", "/back", "--yes")
+    cluster.mesosctl("app", "apply", str(cluster.inventory.with_name("app.yaml")), "--stable", "0")
+
     with edited(cluster, marathon={"port": 8090}, mesos={"master": {"port": 5055}}):
         assert "note:" not in cluster.mesosctl("bootstrap", "--yes").stderr
 
 
 def test_an_ingress_that_turns_its_clients_away_fails_every_run(cluster):
-    # An earlier edit has crashed a task of the app, and the URLs of such an app are not checked.
-    cluster.mesosctl("app", "destroy", "/back", "--yes")
-    cluster.mesosctl("app", "apply", str(cluster.inventory.with_name("app.yaml")), "--stable", "0")
     with edited(cluster, ingress=INGRESS | {"internal_networks": ["100.64.0.0/10"]}):
         for _ in range(2):
             errors = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.FAILED).stderr
