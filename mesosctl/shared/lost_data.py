@@ -14,6 +14,7 @@ def advise_on_lost_volume(app: str, instance: str = "", *, is_given_up: bool = T
         rescue = "bring its host or disk back, or look for it in the trash with `mesosctl volume list`"
         options = " --replace-volume --accept lost-volumes"
     return (
-        f"{rescue}. Otherwise restore a backup: `mesosctl restore FILE --app {app}{options}`. "
+        f"{rescue}. Otherwise, or if those data are older, restore a backup: "
+        f"`mesosctl restore FILE --app {app}{options}`. "
         f"As a last resort, start it without data: `mesosctl volume start-empty {instance or app}`"
     )

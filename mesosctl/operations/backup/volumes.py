@@ -21,7 +21,7 @@ from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host, Secret
-from mesosctl.operations.backup import generations, instances, partial, trees
+from mesosctl.operations.backup import generations, instances, partial, previous, trees
 from mesosctl.operations.backup.contents import Contents, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.instances import OwnedVolume
 from mesosctl.operations.backup.partial import Gap
@@ -47,6 +47,7 @@ from mesosctl.operations.storage.volume_users import (
     advise_finishing_restore,
 )
 from mesosctl.operations.storage.volumes import measure_holdings
+from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.support.polling import retry
 from mesosctl.support.text import list_some
@@ -251,6 +252,16 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             )
         return InstanceToSave(volumes, None, is_live=any(map(volume_users.is_in_use, volumes)))
 
+    def _keep_source_of_restore(self, context: ClusterWriter) -> None:
+        """Keep the file for good if an unfinished restore may need it. Its apps may run, with the damaged data."""
+        # A file with a second name has already been kept.
+        if FillProgress(context.cluster, "").may_need(self.file) and self.file.stat().st_nlink == 1:
+            try:
+                kept = previous.keep_for_good(self.file, "")
+            except OSError as error:
+                raise MesosctlError(f"cannot be kept: {error.strerror}", where=str(self.file)) from None
+            context.events.warn(f"warning: a restore is unfinished, so the earlier backup is kept as {kept.path}")
+
     def apply(self, plan: BackupPlan, context: ClusterWriter) -> BackupWritten:
         """Write the backup file, stopping one instance at a time, and raise an error if the backup is partial.
 
@@ -259,6 +270,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         """
         reader = VolumeReader(context, copies_locally=plan.copies_locally)
         passphrase = self.ask_passphrase()
+        self._keep_source_of_restore(context)
         contents = plan.contents
         restart_error: InstanceNotBack | None = None
 
@@ -382,6 +394,18 @@ class SavedData:
     def open_progress(self, context: ClusterReader) -> FillProgress:
         """Return the record of what an unfinished restore of this backup has filled."""
         return FillProgress(context.cluster, self.hold_reason)
+
+    def check_unfinished_restore(self, context: ClusterReader, apps: Collection[str]) -> Iterator[Problem]:
+        """Refuse to fill apps for which the restore of an older backup is unfinished.
+
+        A nightly backup may have replaced the file, so that the repeated command would restore the damaged data.
+        """
+        sources = self.open_progress(context).list_sources()
+        # The times in the reasons sort as text.
+        if older := sorted(app for app in sources if app in apps and sources[app] < self.hold_reason):
+            text = f"{sources[older[0]]} is unfinished for {list_some(older, 'in all')}, and this backup is newer"
+            fix = "finish it with that backup, which may now be FILE.kept-DATE-TIME"
+            yield Problem("other-backup", (), text, fix, apps=tuple(older), may_be_accepted=True)
 
     def size_of(self, volume: SavedVolume) -> int:
         """Return how many bytes a volume will take on a disk.

@@ -50,7 +50,7 @@ from mesosctl.operations.storage.volume_data import locate_previous_contents
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
-from mesosctl.problems.refusals import SafetyRefusal
+from mesosctl.problems.refusals import SafetyRefusal, refuse
 from mesosctl.support.text import list_some
 from mesosctl.tasks.safety_checks import runtime, zookeeper_state
 from mesosctl.transport import TransportError
@@ -187,6 +187,9 @@ class Restore(Operation[RestorePlan, Restored]):
         return replace(plan, changes=[recovery_steps.plan_start(context)], has_trash=has_trash, cost=cost)
 
     def check(self, plan: RestorePlan, context: ClusterReader) -> None:
+        if self.saved:
+            filled = {volume.app for volume in plan.filled}
+            refuse(self.saved.check_unfinished_restore(context, filled), context.accepted)
         check_lost(plan, context.accepted, self.made)
 
     def _build_plan(self, context: ClusterReader, *, zookeeper_serves: bool) -> RestorePlan:

@@ -11,6 +11,7 @@ the data again.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from pathlib import Path
 
 import msgspec
 
@@ -41,6 +42,14 @@ class FillProgress:
     def read(self) -> dict[str, Entry]:
         """Return the entries of this source, by app."""
         return {app: entry for app, entry in self._read_all().items() if entry.source == self._source}
+
+    def list_sources(self) -> dict[str, str]:
+        """Return the source of each entry, by app, whatever that source is."""
+        return {app: entry.source for app, entry in self._read_all().items()}
+
+    def may_need(self, path: Path) -> bool:
+        """Return whether an unfinished command may have read this file, which has not been written since."""
+        return self._path.exists() and path.exists() and path.stat().st_mtime <= self._path.stat().st_mtime
 
     def note(self, apps: Iterable[str], filled: Iterable[str] = (), trash: tuple[str, ...] | None = None) -> None:
         """Store an entry for each of these apps, in place of any earlier one."""

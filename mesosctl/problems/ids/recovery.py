@@ -62,6 +62,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "other-backup",
+        meaning="The restore of an older backup is unfinished for these apps. A later backup may have replaced it.",
+        advice="Finish it with `FILE.kept-DATE-TIME`. To use the newer backup instead, add `--accept other-backup`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "no-spare-voter",
         meaning="Upgrades and rollbacks restart the ZooKeeper servers and masters one at a time. So many are already "
         "down that one restart would leave no quorum, and the cluster could not start or replace tasks.",

@@ -12,7 +12,7 @@ import pytest
 from mesosctl.clients.zookeeper import open_session
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.backup import trees
+from mesosctl.operations.backup import previous, trees
 from tests.cluster.labs import initialized
 from tests.cluster.snapshots import lab_with_snapshots
 from tests.cluster.workload import DATABASE
@@ -181,7 +181,14 @@ def test_repeating_a_killed_restore_of_everything_keeps_the_new_rows(three):
     at_the_end = {"mesosctl.operations.recovery.restore.await_tasks": die}
     assert forked.mesosctl(restore, Path.cwd(), three.environment(), constants=at_the_end, timeout=600).returncode == 9
     write(three, "db", "h2", "newer")
-    assert "will be skipped" in three.mesosctl(*restore).stdout
+
+    # The nightly backup comes in between.
+    file = Path(restore[1])
+    earlier = previous.list_kept_backups(file)
+    back_up(three)
+    assert "[other-backup]" in three.mesosctl(*restore, expect=ExitCode.REFUSED).stderr
+    [kept] = {*previous.list_kept_backups(file)}.difference(earlier)
+    assert "will be skipped" in three.mesosctl("restore", str(kept), *restore[2:]).stdout
     assert read(three, "db", "h2") == ["first", "newer"]
     three.sh("h2", f"sed -i /newer/d {WORK_DIR}/volumes/roles/*/db#*/rows")
 

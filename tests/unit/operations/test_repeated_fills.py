@@ -17,7 +17,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from mesosctl.errors import MesosctlError
-from mesosctl.operations.backup import instances, sealed, trees
+from mesosctl.operations.backup import instances, previous, sealed, trees
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.backup.volumes import SavedData
 from mesosctl.operations.recovery import restore
@@ -228,6 +228,26 @@ def half_restored(make_shop, monkeypatch):
 def test_another_backup_fills_the_app_again(half_restored):
     half_restored.restore_apps(made=2.0)
     assert half_restored.fills.total() == 3
+
+
+def test_a_backup_keeps_the_file_of_an_unfinished_restore_once(half_restored):
+    source = FILE.read_bytes()
+    for _ in range(2):
+        half_restored.back_up("/", stops=False)
+    assert [path.read_bytes() for path in previous.list_kept_backups(FILE)] == [source]
+
+
+def test_a_backup_after_a_finished_restore_keeps_no_file(half_restored):
+    half_restored.restore_apps()
+    half_restored.back_up("/", stops=False)
+    assert not previous.list_kept_backups(FILE)
+
+
+@pytest.mark.parametrize(("made", "refused"), [(0.0, []), (1.0, []), (2.0, [("other-backup", ("/db", "/notes"))])])
+def test_only_a_newer_backup_is_refused_while_a_restore_is_unfinished(half_restored, made, refused):
+    saved = half_restored._open(read(FILE), made)
+    problems = saved.check_unfinished_restore(half_restored.context, ["/db", "/notes", "/other"])
+    assert [(problem.id, problem.apps) for problem in problems] == refused
 
 
 def test_restoring_only_the_rest_ends_the_progress(half_restored):

@@ -395,7 +395,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
 
     def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
         """Refuse every loss and risk of the plan that the operator has not accepted."""
+        refilled = [app.saved.id for app in plan.apps if app.refill]
         problems = [
+            *(self.saved.check_unfinished_restore(context, refilled) if self.saved else ()),
             *(plan.migration.find_refusals() if plan.migration else ()),
             *_check_endangered_trash(plan),
             *_check_room_for_previous_data(plan),
