@@ -65,5 +65,5 @@ name_obstacle() {
 	list_forward_chains | awk '{
 		place = $2 == "iptables" ? $3 " of iptables" : $4 " of the nftables table " $2 " " $3
 		printf "%sthe forward chain %s drops packets", (NR > 1 ? ", and " : ""), place
-	}'
+	} END { print "" }'
 }

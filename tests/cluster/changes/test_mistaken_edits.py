@@ -219,6 +219,7 @@ def test_unreachable_containers_fail_doctor_and_verify(cluster, harm, repair, ca
             assert cause in " ".join(cluster.mesosctl(*command, expect=ExitCode.FAILED).stdout.split())
     finally:
         cluster.sh("h2", repair)
+    cluster.green_status()  # service discovery may have noticed the harm too
     assert not cluster.sh("h2", "docker images --quiet mesosctl-probe")
 
 
