@@ -166,7 +166,7 @@ def test_the_inventory_and_the_commands_make_a_cluster(site: Site, proxies: list
     first, second = proxies
     inventory = desk.folder / "inventory.yaml"
     inventory.write_text(format_inventory(site, first.url))
-    assert len(inventory.read_text().splitlines()) == 3
+    assert len([line for line in inventory.read_text().splitlines() if not line.startswith("#")]) == 3
     install(desk)
     refusal = desk.type(f"{BOOTSTRAP} --yes", ExitCode.FAILED)
     assert "5 of 5 hosts failed" in refusal
