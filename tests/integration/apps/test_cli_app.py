@@ -223,7 +223,8 @@ def test_no_command_reports_a_rollback_to_a_version_that_crashes(cli: Cli) -> No
 def test_a_repeated_rollback_follows_the_first_one(cli: Cli) -> None:
     ready = cli.folder / "first-is-ready"
     ready.touch()
-    check = {"protocol": "COMMAND", "command": {"value": f"test $V = 2 -o -e {ready}"}, "intervalSeconds": 1}
+    command = {"value": f"test $V = 2 -o -e {ready}"}
+    check = {"protocol": "COMMAND", "command": command, "intervalSeconds": 1, "delaySeconds": 0}
     cli("run", "-", "--stable", "0", given=sleeper("twice", env={"V": "1"}, healthChecks=[check]))
     cli("update", "twice", "env.V=2", "--stable", "0")
     ready.unlink()
