@@ -38,6 +38,9 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import HostStatus
 
+_ROUTE_FEATURES = {"route_switch": "hasMixedRoutes", "handovers": "awaitsUrls"}
+"""The features that delay a change of routes, each with the field of an app's diagnosis that shows it at work."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RollbackPlan(Plan):
@@ -153,8 +156,9 @@ def _check_apps(
     `hosts` are the hosts to roll back. Raises RefusedError if their Marathon would misroute an app.
     """
     cluster = context.cluster
-    loses_route_switch = "route_switch" in missing_features and any(host.has(Role.MARATHON) for host in hosts)
-    if not ((loses_route_switch or new_fields.could_lose(missing_features)) and cluster.with_role(Role.MARATHON)):
+    changes_marathon = any(host.has(Role.MARATHON) for host in hosts)
+    route_fields = [name for lost, name in _ROUTE_FEATURES.items() if changes_marathon and lost in missing_features]
+    if not ((route_fields or new_fields.could_lose(missing_features)) and cluster.with_role(Role.MARATHON)):
         return [], set()
     # Get the definitions from any Marathon that is running.
     apps = listing.fetch_from_running(context, excluded_hosts=(), with_jobs=True)
@@ -162,9 +166,8 @@ def _check_apps(
     if not apps:
         risk = ", or whether a release is changing routes. Its old instances could lose their URLs or their password"
         warning = "cannot check whether apps and jobs use what the previous version lacks"
-        return [warning + risk if loses_route_switch else warning], set()
-    if loses_route_switch:
-        refuse(_check_route_changes(apps))
+        return [warning + risk if route_fields else warning], set()
+    refuse(_check_route_changes(apps, route_fields))
 
     # The role `names` serves DNS names for apps.
     keeps_names = Role.NAMES not in missing_features and bool(cluster.with_role(Role.NAMES))
@@ -175,18 +178,18 @@ def _check_apps(
     return losses, {id for group in affected_groups for id in group.ids}
 
 
-def _check_route_changes(apps: listing.Listing) -> Iterator[Problem]:
-    """Refuse each app whose release has yet to switch its routes, because earlier versions switch them at once."""
+def _check_route_changes(apps: listing.Listing, fields: Sequence[str]) -> Iterator[Problem]:
+    """Refuse each app whose diagnosis has one of `fields` set, because the previous version would not wait for it."""
     for app in apps.apps:
-        if app.get("diagnosis", {}).get("hasMixedRoutes"):
+        if any(app.get("diagnosis", {}).get(name) for name in fields):
             id = app["id"]
             text = (
-                f"a release of {id} changes its routes and is not finished. The previous version would give the new "
-                "routes to the old instances too, which can break their URLs or remove their password"
+                f"a release of {id} changes its routes and is not finished. The previous version would switch "
+                "them at once, which can break URLs or remove their password"
             )
             fix = f"wait for the release with `mesosctl app wait {id}`, or undo it with `mesosctl app cancel {id}`"
             if not app.get("deployments"):
-                fix = f"undo the stopped release with `mesosctl app rollback {id}`"
+                fix = f"wait until its new version works, or undo the release with `mesosctl app rollback {id}`"
             yield Problem(id="unfinished-release", hosts=(), text=text, fix=fix)
 
 

@@ -78,8 +78,8 @@ IDS = (
         IdKind.REFUSAL,
         "unfinished-release",
         meaning="A release that changes an app's ports or routes is under way, and `mesosctl rollback` would restore a "
-        "Marathon up to 0.10.0. That gives the new routes to the old instances too, which can break their URLs or "
-        "remove their password.",
+        "Marathon that switches them at once, which can break URLs or remove their password. Up to 0.10.0, it does so "
+        "for all routes, and in 0.11.0 for a URL that moves between apps.",
         advice="Let the release finish, or undo it with `mesosctl app cancel`. If it was stopped, use "
         "`mesosctl app rollback`.",
     ),

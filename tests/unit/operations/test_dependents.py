@@ -214,20 +214,26 @@ def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeyp
 
 
 @pytest.mark.parametrize(("deployments", "advice"), [([{"id": "d"}], "app cancel /web"), ([], "app rollback /web")])
-def test_a_rollback_is_refused_while_it_would_switch_routes(deployments, advice, workload, cli, monkeypatch):
-    lacks = ["route_switch"]
+@pytest.mark.parametrize(
+    ("lost", "field", "unrelated"),
+    [("route_switch", "hasMixedRoutes", "limits"), ("handovers", "awaitsUrls", "route_switch")],
+)
+def test_a_rollback_is_refused_while_it_would_switch_routes(
+    lost, field, unrelated, deployments, advice, workload, cli, monkeypatch
+):
+    lacks = [lost]
     releases = {"m1": "old", "a1": "old"}
     former = upgrade.Former(releases=releases, zookeepers={}, packages={}, obstacles=[], missing_features=lacks)
     monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
     cli("rollback -n", 2)
 
-    workload.apps["/web"] |= {"diagnosis": {"status": "deploying", "hasMixedRoutes": True}, "deployments": deployments}
+    workload.apps["/web"] |= {"diagnosis": {"status": "deploying", field: True}, "deployments": deployments}
     message = " ".join(cli("rollback -y", 4).err.split())
     assert "[unfinished-release]" in message
     assert advice in message
     cli("rollback -n --limit a1", 2)
 
-    lacks[:] = ["limits"]
+    lacks[:] = [unrelated]
     cli("rollback -n", 2)
 
 

@@ -475,8 +475,10 @@ class Marathon:
         # `turn` tells which deployment is changing the app, and what the app waits for in that deployment.
         turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
         diagnosis = self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
-        if self.has_ingress and self.release_records.get(app.id).routed:
-            diagnosis = _replace(diagnosis, has_mixed_routes=True)
+        record = self.release_records.get(app.id)
+        if self.has_ingress and (record.routed or record.handovers):
+            awaits_urls = any(not handover.is_taken for handover in record.handovers)
+            diagnosis = _replace(diagnosis, has_mixed_routes=bool(record.routed), awaits_urls=awaits_urls)
         if turn and diagnosis.deploying and (target := self.rollbacks.predict_cancellation(turn.deployment, app.id)):
             progress = _replace(diagnosis.deploying, cancel_version=target.version, cancel_instances=target.instances)
             return _replace(diagnosis, deploying=progress)

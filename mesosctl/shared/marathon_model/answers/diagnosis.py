@@ -346,6 +346,8 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether a change waits for an instance that starts or stops within the time that its definition allows."""
     has_mixed_routes: bool = msgspec.field(name="hasMixedRoutes", default=False)
     """Whether the instances need different routes, so that the ingress serves only some. False up to Marathon 0.10."""
+    awaits_urls: bool = msgspec.field(name="awaitsUrls", default=False)
+    """Whether a URL that moves to this app is still served by another. False up to Marathon 0.11."""
 
     @property
     def is_only_awaiting_restore(self) -> bool:

@@ -98,6 +98,17 @@ def test_a_url_moves(name):
     assert run.answers["a/x"] == answers
 
 
+def test_an_app_awaits_a_url_for_as_long_as_its_predecessor_serves_it():
+    run = FolderRun(MOVES["a name moves to a slow app"][0]).play(5)
+    seen = set()
+    for _ in range(100):
+        run.marathon.note_ingress()
+        awaiting = tuple(id for id, app in run.marathon.apps.items() if run.marathon.diagnose(app).awaits_urls)
+        run.wait(1)
+        seen.add((run.answers["a/x"][-1].split()[0], awaiting))
+    assert seen == {("/old", ("/new",)), ("/new", ())}
+
+
 @pytest.mark.parametrize("elect_at", ELECTIONS[1:])
 @pytest.mark.parametrize("name", MOVES)
 def test_a_url_moves_under_new_leaders(name, elect_at):
