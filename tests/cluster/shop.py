@@ -74,12 +74,14 @@ class Customers:
     protected_paths: list[str] = field(default_factory=list)
     """Paths that need `LOGIN`. Each is visited with it, and also without it by a stranger."""
     strangers: list[Answer] = field(default_factory=list)
+    other_names: list[str] = field(default_factory=list)
+    """Host names that are visited besides the shop's."""
 
-    def ask(self, method: str, path: str, headers: Mapping[str, str] = {}) -> Answer:
+    def ask(self, method: str, path: str, headers: Mapping[str, str] = {}, name: str = NAME) -> Answer:
         try:
-            with self._connect() as channel:
+            with self._connect(name) as channel:
                 # The channel is already encrypted. An HTTPSConnection would load all of the system's authorities.
-                connection = http.client.HTTPConnection(NAME)
+                connection = http.client.HTTPConnection(name)
                 connection.sock = channel
                 connection.request(method, path, headers=headers)
                 response = connection.getresponse()
@@ -91,12 +93,12 @@ class Customers:
         """Return the items whose order the shop has confirmed, and which its database must therefore keep."""
         return {order.path.removeprefix("/orders/") for order in self.orders if order.status == 200}
 
-    def _connect(self) -> ssl.SSLSocket:
+    def _connect(self, name: str) -> ssl.SSLSocket:
         context = ssl.create_default_context(cafile=self.authority)
         errors = []
         for address in self.addresses:
             try:
-                channel = context.wrap_socket(socket.create_connection((address, 443), 3), server_hostname=NAME)
+                channel = context.wrap_socket(socket.create_connection((address, 443), 3), server_hostname=name)
             except OSError as error:
                 errors.append(error)
             else:
@@ -106,24 +108,26 @@ class Customers:
 
     @contextmanager
     def shopping(self) -> Iterator[None]:
-        """Up to ten visits and ten orders a second, and five visits of each protected path."""
+        """Up to ten visits and ten orders a second, and five visits of each protected path and other name."""
         closed = threading.Event()
 
         def repeat(method: str, paths: Iterator[str], answers: list[Answer]) -> None:
             while not closed.wait(0.1):
                 answers.append(self.ask(method, next(paths)))
 
-        def visit_protected_paths() -> None:
+        def visit_other_urls() -> None:
             while not closed.wait(0.2):
                 for path in self.protected_paths:
                     self.visits.append(self.ask("GET", path, LOGIN))
                     self.strangers.append(self.ask("GET", path))
+                for name in self.other_names:
+                    self.visits.append(self.ask("GET", "/", name=name))
 
         items = (f"/orders/item-{number}" for number in itertools.count(len(self.orders)))
         threads = [
             threading.Thread(target=repeat, args=("GET", itertools.repeat("/"), self.visits)),
             threading.Thread(target=repeat, args=("PUT", items, self.orders)),
-            threading.Thread(target=visit_protected_paths),
+            threading.Thread(target=visit_other_urls),
         ]
         for thread in threads:
             thread.start()

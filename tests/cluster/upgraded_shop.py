@@ -19,6 +19,8 @@ SERVER = "zookeeper master marathon agent"
 ROLES = {"h1": f"{SERVER} ingress", "h2": SERVER, "h3": SERVER}
 # The container of a failing task may be deleted between the two commands.
 LIST_CONTAINERS = "docker ps --quiet | xargs -r docker inspect --format '{{.Name}} {{.State.StartedAt}}' || true"
+SLOW_COMMAND = "until [ -e /tmp/warm ]; do sleep 1; done; exec python3 /srv/server.py"
+"""Starts the shop's web server only after `let_slow_starters_listen`."""
 
 
 def open_shop(cluster: Cluster) -> Customers:
@@ -53,6 +55,16 @@ def wait_for_orders(customers: Customers, count: int) -> None:
     """Wait until the shop has confirmed that many further orders."""
     goal = len(customers.list_confirmed_orders()) + count
     eventually(lambda: len(customers.list_confirmed_orders()) >= goal)
+
+
+def let_slow_starters_listen(cluster: Cluster) -> None:
+    containers = "docker ps --no-trunc | awk '/tmp.warm/ { print $1 }'"
+    for host in ROLES:
+        cluster.sh(host, f"{containers} | xargs -r -I ID docker exec ID touch /tmp/warm")
+
+
+def build_backup_arguments(cluster: Cluster, name: str) -> tuple[str, ...]:
+    return str(cluster.inventory.with_name(f"{name}.backup")), "--passphrase", "env:PASSPHRASE", "--yes"
 
 
 def assert_runs_version(cluster: Cluster, version: str) -> None:

@@ -23,8 +23,11 @@ from tests.cluster.labs import released
 from tests.cluster.shop import EXAMPLE, LOGIN, make_auth_label
 from tests.cluster.upgraded_shop import (
     ROLES,
+    SLOW_COMMAND,
     Shop,
     assert_runs_version,
+    build_backup_arguments,
+    let_slow_starters_listen,
     list_tasks,
     open_shop,
     read_rows,
@@ -39,7 +42,6 @@ PREVIOUS = "0.10.0"
 SLOW_APP = "/shop/orders"
 OFFICE_APP = "/shop/office"
 STOCK_APP = "/shop/stock"
-SLOW_COMMAND = "until [ -e /tmp/warm ]; do sleep 1; done; exec python3 /srv/server.py"
 
 
 @pytest.fixture(scope="module")
@@ -174,10 +176,6 @@ def assert_is_rolled_back(cluster):
         assert not cluster.sh(host, "find /var/lib/mesosctl -path '*/dirty/mesos-*' -o -name former")
 
 
-def build_backup_arguments(cluster, name):
-    return str(cluster.inventory.with_name(f"{name}.backup")), "--passphrase", "env:PASSPHRASE", "--yes"
-
-
 def list_deployments(cluster):
     return cluster.report("app", "show", "/shop/web")["app"]["deployments"]
 
@@ -271,9 +269,7 @@ def test_the_last_upgrade_is_finalized(cluster, shop, stuck_deployments, slow_re
 def test_the_slow_starters_take_over_once_they_listen(cluster, shop, slow_release, moving_release):
     try:
         with shop.unharmed("end of the slow release", cluster):
-            for host in ROLES:
-                containers = "docker ps --no-trunc | awk '/tmp.warm/ { print $1 }'"
-                cluster.sh(host, f"{containers} | xargs -r -I ID docker exec ID touch /tmp/warm")
+            let_slow_starters_listen(cluster)
             cluster.mesosctl("app", "wait", SLOW_APP)
             cluster.mesosctl("app", "wait", OFFICE_APP)
         assert read_slow_release(cluster) == {"deployments": [], "tasks": slow_release["tasks"][1:]}

@@ -77,6 +77,7 @@ SCENARIOS = {
     "cluster/ensemble/test_membership",
     "cluster/old_releases/test_upgraded_shop_from_0_10",
     "cluster/rhel/test_rhel",
+    "cluster/upgrades/test_upgraded_shop",
     "cluster/upgrades/test_upgrades",
     "cluster/vagrant/test_virtual_machines",
 }
