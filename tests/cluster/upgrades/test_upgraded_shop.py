@@ -91,8 +91,8 @@ def shop(previous, customers, saved_rows):
 
 def make_site(name, *further_names, is_slow=False):
     """Return an app that greets with its name."""
-    app = yaml.safe_load((EXAMPLE / "web.yaml").read_text()) | {"id": f"/{name}", "instances": 1, "dependencies": []}
-    app["env"]["GREETING"] = name
+    app = yaml.safe_load((EXAMPLE / "web.yaml").read_text())
+    app |= {"id": f"/{name}", "instances": 1, "dependencies": [], "secrets": {}, "env": {"GREETING": name}}
     app["labels"]["HAPROXY_0_VHOST"] = ",".join([f"{name}.example.com", *further_names])
     if is_slow:
         app["cmd"] = SLOW_COMMAND
