@@ -75,10 +75,10 @@ def assert_runs_version(cluster: Cluster, version: str) -> None:
 class Shop:
     """The shop's customers, and the tasks that served them when this object was made."""
 
-    def __init__(self, cluster: Cluster, customers: Customers) -> None:
+    def __init__(self, cluster: Cluster, customers: Customers, *, other_containers: int = 0) -> None:
         self.customers = customers
         self.tasks = list_tasks(cluster)
-        assert len(self.tasks) == 2 * 3, "three tasks, each with a container"
+        assert len(self.tasks) == 2 * 3 + other_containers, "three tasks, each with a container"
 
     @contextmanager
     def unharmed(self, step: str, cluster: Cluster, *, requests_may_fail: bool = False) -> Iterator[None]:

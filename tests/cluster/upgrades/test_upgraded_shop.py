@@ -17,7 +17,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster, with_status
 from tests.cluster.labs import released
-from tests.cluster.shop import EXAMPLE
+from tests.cluster.shop import EXAMPLE, failed
 from tests.cluster.upgraded_shop import (
     ROLES,
     SLOW_COMMAND,
@@ -86,7 +86,7 @@ def saved_rows(previous, customers):
 def shop(previous, customers, saved_rows):
     # Each agent learns the database's new address by itself, and one answer shows only that one of them has.
     eventually(lambda: all(customers.ask("GET", "/orders").status == 200 for _ in range(10)))
-    return Shop(previous, customers)
+    return Shop(previous, customers, other_containers=3)
 
 
 def make_site(name, *further_names, is_slow=False):
@@ -175,9 +175,11 @@ def test_an_edit_is_listed_for_the_hosts_that_it_changes(cluster, shop):
     assert list_changed_settings(cluster, "plan") == []
 
 
-def test_a_rollback_waits_for_a_name_that_is_kept_with_its_old_app(cluster, shop):
+def test_a_rollback_waits_for_a_path_that_is_kept_with_its_old_app(cluster, shop):
+    outlet = make_site("outlet", MOVING_NAME, is_slow=True)
+    outlet["labels"]["HAPROXY_0_PATH"] = "/outlet"
     with unharmed(shop, "refused rollback", cluster, cluster):
-        apply(cluster, make_site("news"), make_site("outlet", MOVING_NAME, is_slow=True), wait=False)
+        apply(cluster, outlet, wait=False)
         refused = cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
         print(refused.stderr)
         cluster.mesosctl("app", "cancel", "/outlet", "--yes")
@@ -210,10 +212,14 @@ def test_the_next_upgrade_lists_neither_edit_again(cluster, previous, shop):
     assert list_changed_settings(cluster, "plan") == []
 
 
-def test_the_open_release_ends(cluster, shop):
-    with unharmed(shop, "end of the open release", cluster, cluster):
+def test_the_open_release_ends(cluster, customers):
+    customers.visits.clear()
+    with customers.shopping():
         let_slow_starters_listen(cluster)
         cluster.mesosctl("app", "wait", "/blog")
+    assert customers.visits
+    assert failed(customers.visits) == []
+    assert read_greeting(customers) == "news"
     assert len(cluster.report("app", "show", "/blog")["app"]["tasks"]) == 1
 
 
