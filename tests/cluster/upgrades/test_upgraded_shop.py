@@ -193,7 +193,7 @@ def test_a_rollback_undoes_the_edit(cluster, previous, shop):
         cluster.mesosctl("rollback", "--yes")
     assert_runs_version(cluster, LAST_RELEASE)
     pending = with_status(previous.report("plan", expect=ExitCode.CHANGES_PENDING), "pending")
-    assert {result.split()[0] for result in pending} == {"h1"}
+    assert "h1 file /etc/mesos-ingress/cluster.pem" in pending
 
 
 def test_the_last_release_applies_another_edit(previous, shop):
