@@ -11,12 +11,8 @@ from mesosctl.errors import ExitCode
 from tests.cluster import proxy_site
 from tests.cluster.labs import initialized
 from tests.cluster.rhel.mock_host import mirror_zookeeper, rhel_lab, serve, use_repository
-from tests.cluster.rhel.rhel_packages import write
 
 pytestmark = pytest.mark.slow
-
-OPENSSL = "Name: openssl\nVersion: 3\nRelease: 1\nSummary: x\nLicense: x\nBuildArch: noarch\n%description\n%files\n"
-"""A secured cluster needs this package. The host has Debian's program, of which rpm knows nothing."""
 
 
 def test_from_init_to_a_healthy_app(state_home: None, tmp_path: Path) -> None:
@@ -29,8 +25,6 @@ def test_from_init_to_a_healthy_app(state_home: None, tmp_path: Path) -> None:
         mirror_zookeeper(site.folder / "apache", cluster.code)
         server = f"{site.outside}:{site.web_port}"
         use_repository(cluster.lab, "h1", server)
-        write(cluster, "/tmp/openssl.spec", OPENSSL)
-        cluster.sh("h1", "cd /tmp && rpmbuild -bb -D '_topdir /tmp/rpm' openssl.spec && rpm -i rpm/RPMS/noarch/*.rpm")
 
         def use_mirrors(document: dict[str, Any]) -> None:
             document["docker"] = {"repository": f"http://{server}/docker"}

@@ -64,8 +64,8 @@ chmod 0755 /usr/bin/python3
 
 rpm --install --nosignature /srv/rpms/rocky/rocky-release.rpm /srv/rpms/installed/*.rpm
 
-# A minimal installation lacks these; container images may lack gzip, too.
+# A minimal installation lacks these; container images may lack gzip and openssl, too.
 cd /usr/bin
-rm -f tar gzip gunzip zcat bzip2 unzip wget git socat nc rsync lsof perl
+rm -f tar gzip gunzip zcat bzip2 unzip wget git socat nc rsync lsof perl openssl
 
 rm -rf /usr/bin/apt* /usr/bin/dpkg* /usr/lib/apt /etc/apt /etc/debian_version

@@ -51,7 +51,7 @@ E2
 echo /usr/bin/python3.11 >/tmp/python3.11
 rpm rocky python3.11 "$(version python3.11-minimal)" 'Requires: openssl-libs >= 3.5' </dev/null
 
-for name in tar gzip; do
+for name in tar gzip openssl; do
 	echo /usr/bin/$name >/tmp/$name
 	rpm rocky $name "$(version $name)" '' </dev/null
 done
@@ -106,7 +106,7 @@ rpm docker containerd.io "$(version containerd)" 'Requires: container-selinux, /
 E2
 
 # Without content: a dependency of Docker's packages in the distribution's repository, and what else bundles contain.
-for name in container-selinux chrony diffutils findutils iproute openssh-clients openssl; do
+for name in container-selinux chrony diffutils findutils iproute openssh-clients; do
 	: >/tmp/$name
 	rpm rocky $name 1 'Epoch: 3' </dev/null
 done
