@@ -33,8 +33,8 @@ def _refuse_replacements(facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 "service-foreign",
                 (name,),
                 f"a package would replace or change these files of the host's own {service}: {', '.join(paths)}",
-                f"use another host, or move that service's unit to /etc/systemd/system/{service}.service, and its "
-                "program and settings to /usr/local. If you accept this, the service may stop, and no copy is kept",
+                "use another host, or move its program and settings to /usr/local, and any unit of it to "
+                f"/etc/systemd/system/{service}.service. If you accept this, it may stop working, and no copy is kept",
                 may_be_accepted=True,
             )
 
