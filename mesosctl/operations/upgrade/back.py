@@ -156,9 +156,9 @@ def _check_apps(
     `hosts` are the hosts to roll back. Raises RefusedError if their Marathon would misroute an app.
     """
     cluster = context.cluster
-    changes_marathon = any(host.has(Role.MARATHON) for host in hosts)
-    route_fields = [name for lost, name in _ROUTE_FEATURES.items() if changes_marathon and lost in missing_features]
-    if not ((route_fields or new_fields.could_lose(missing_features)) and cluster.with_role(Role.MARATHON)):
+    route_fields = _list_route_fields(missing_features, hosts)
+    may_misroute = bool(route_fields)
+    if not ((may_misroute or new_fields.could_lose(missing_features)) and cluster.with_role(Role.MARATHON)):
         return [], set()
     # Get the definitions from any Marathon that is running.
     apps = listing.fetch_from_running(context, excluded_hosts=(), with_jobs=True)
@@ -166,7 +166,7 @@ def _check_apps(
     if not apps:
         risk = ", or whether a release is changing routes. Its old instances could lose their URLs or their password"
         warning = "cannot check whether apps and jobs use what the previous version lacks"
-        return [warning + risk if route_fields else warning], set()
+        return [warning + risk if may_misroute else warning], set()
     refuse(_check_route_changes(apps, route_fields))
 
     # The role `names` serves DNS names for apps.
@@ -178,19 +178,38 @@ def _check_apps(
     return losses, {id for group in affected_groups for id in group.ids}
 
 
+def _list_route_fields(missing_features: Collection[str], hosts: Sequence[Host]) -> list[str]:
+    """Return the fields of a diagnosis that show a change of routes for which these hosts would no longer wait."""
+    changes_marathon = any(host.has(Role.MARATHON) for host in hosts)
+    return [name for lost, name in _ROUTE_FEATURES.items() if changes_marathon and lost in missing_features]
+
+
 def _check_route_changes(apps: listing.Listing, fields: Sequence[str]) -> Iterator[Problem]:
     """Refuse each app whose diagnosis has one of `fields` set, because the previous version would not wait for it."""
     for app in apps.apps:
-        if any(app.get("diagnosis", {}).get(name) for name in fields):
-            id = app["id"]
-            text = (
-                f"a release of {id} changes its routes and is not finished. The previous version would switch "
-                "them at once, which can break URLs or remove their password"
-            )
+        id, diagnosis = app["id"], app.get("diagnosis", {})
+        if not any(map(diagnosis.get, fields)):
+            continue
+
+        text = (
+            f"a release of {id} changes its routes and is not finished. The previous version would switch "
+            "them at once, which can break URLs or remove their password"
+        )
+        if app.get("deployments"):
             fix = f"wait for the release with `mesosctl app wait {id}`, or undo it with `mesosctl app cancel {id}`"
-            if not app.get("deployments"):
-                fix = f"wait until its new version works, or undo the release with `mesosctl app rollback {id}`"
-            yield Problem(id="unfinished-release", hosts=(), text=text, fix=fix)
+        elif diagnosis.get("hasMixedRoutes"):
+            fix = f"wait until its new version works, or undo the release with `mesosctl app rollback {id}`"
+        else:
+            # The app may be new or unchanged, and so have no release to undo.
+            text = (
+                f"another app still serves a URL that is moving to {id}. The previous version would move it at "
+                "once, which can break it or remove its password"
+            )
+            fix = (
+                f"wait until {id} works and the other app's release has ended, as `mesosctl app list` shows, or "
+                "give the URL back in the apps' labels"
+            )
+        yield Problem(id="unfinished-release", hosts=(), text=text, fix=fix)
 
 
 def _warn_of_unfinished_volume_changes(context: ClusterReader, missing_features: Collection[str]) -> list[str]:

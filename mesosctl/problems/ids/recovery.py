@@ -81,7 +81,7 @@ IDS = (
         "Marathon that switches them at once, which can break URLs or remove their password. Up to 0.10.0, it does so "
         "for all routes, and in 0.11.0 for a URL that moves between apps.",
         advice="Let the release finish, or undo it with `mesosctl app cancel`. If it was stopped, use "
-        "`mesosctl app rollback`.",
+        "`mesosctl app rollback`. To undo the move of a URL, give it back in the apps' labels.",
     ),
     declare(
         IdKind.REFUSAL,

@@ -213,10 +213,14 @@ def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeyp
     ]
 
 
-@pytest.mark.parametrize(("deployments", "advice"), [([{"id": "d"}], "app cancel /web"), ([], "app rollback /web")])
 @pytest.mark.parametrize(
-    ("lost", "field", "unrelated"),
-    [("route_switch", "hasMixedRoutes", "limits"), ("handovers", "awaitsUrls", "route_switch")],
+    ("lost", "field", "unrelated", "deployments", "advice"),
+    [
+        ("route_switch", "hasMixedRoutes", "limits", [{"id": "d"}], "app cancel /web"),
+        ("route_switch", "hasMixedRoutes", "limits", [], "app rollback /web"),
+        ("handovers", "awaitsUrls", "route_switch", [{"id": "d"}], "app cancel /web"),
+        ("handovers", "awaitsUrls", "route_switch", [], "give the URL back"),
+    ],
 )
 def test_a_rollback_is_refused_while_it_would_switch_routes(
     lost, field, unrelated, deployments, advice, workload, cli, monkeypatch

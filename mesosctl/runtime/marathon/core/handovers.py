@@ -107,17 +107,21 @@ class Handovers:
 
     def list_routes(self) -> Iterator[IngressRoute]:
         """Yield a route without upstreams for each URL that its predecessor serves."""
-        held = self.switch.held
         for app_id in sorted(self._successors):
-            for handover in self.records.get(app_id).handovers:
-                successor = self.core.routes.requested_urls.find(handover.claim)
-                if successor is None:
-                    continue
-                # Only an equal claim takes a path out of the old routes that the predecessor may still have.
-                is_held_back = handover.route.app in held and handover.claim not in successor.claims
-                has_lost_it = app_id in held and not UrlIndex(list_routes(held[app_id])).find(handover.claim)
-                if not handover.is_taken or has_lost_it or is_held_back:
-                    yield self._make_route(handover, successor)
+            yield from self.list_awaited_routes(app_id)
+
+    def list_awaited_routes(self, app_id: str) -> Iterator[IngressRoute]:
+        """Yield those of these routes whose URL is moving to the app."""
+        held = self.switch.held
+        for handover in self.records.get(app_id).handovers:
+            successor = self.core.routes.requested_urls.find(handover.claim)
+            if successor is None:
+                continue
+            # Only an equal claim takes a path out of the old routes that the predecessor may still have.
+            is_held_back = handover.route.app in held and handover.claim not in successor.claims
+            has_lost_it = app_id in held and not UrlIndex(list_routes(held[app_id])).find(handover.claim)
+            if not handover.is_taken or has_lost_it or is_held_back:
+                yield self._make_route(handover, successor)
 
     def _make_handover(self, before: IngressRoute, url: IngressRoute) -> Handover:
         version = self._find_routed_version(before.app)

@@ -151,6 +151,12 @@ class RouteTable:
     def list_moving_claims(self) -> set[IngressClaim]:
         return {claim for route in self._list_moving() for claim in route.claims}
 
+    def is_shielded(self, app_id: str) -> bool:
+        """Return whether a departing app keeps a URL from the app's old instances, which may rely on its password."""
+        held = self._switch.held.get(app_id)
+        claims = (claim for route in self._list_departing_routes() for claim in route.claims)
+        return held is not None and any(map(UrlIndex(list_routes(held)).find, claims))
+
     def list_live_routes(self, only_id: str | None = None) -> Iterator[LiveRoute]:
         """Yield the routes that the ingress gets, for all apps or only for one."""
         moving, served = self.list_moving_claims(), self.served
@@ -190,6 +196,10 @@ class RouteTable:
                 covered = moving | _remove_claims(route, moving).claims
                 yield from (part for claim, part in split_route(route) if claim not in covered)
 
+        yield from self._list_departing_routes()
+
+    def _list_departing_routes(self) -> Iterator[IngressRoute]:
+        """Yield a route for each URL of a departing app that no app of the tree asks for."""
         for spec in self._workloads.departing.values():
             for route in list_routes(spec):
                 yield from (part for claim, part in split_route(route) if not self.requested_urls.find(claim))

@@ -347,7 +347,7 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     has_mixed_routes: bool = msgspec.field(name="hasMixedRoutes", default=False)
     """Whether the instances need different routes, so that the ingress serves only some. False up to Marathon 0.10."""
     awaits_urls: bool = msgspec.field(name="awaitsUrls", default=False)
-    """Whether a URL that moves to this app is still served by another. False up to Marathon 0.11."""
+    """Whether another app still serves a URL that this one would get. False up to Marathon 0.11."""
 
     @property
     def is_only_awaiting_restore(self) -> bool:

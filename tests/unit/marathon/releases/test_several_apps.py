@@ -109,6 +109,28 @@ def test_an_app_awaits_a_url_for_as_long_as_its_predecessor_serves_it():
     assert seen == {("/old", ("/new",)), ("/new", ())}
 
 
+def test_an_app_awaits_a_url_that_its_predecessor_would_serve_without_the_password():
+    run = FolderRun(MOVES["a public path falls to a protected app"][0]).play(1)
+    seen = set()
+    for _ in range(100):
+        awaits = run.marathon.diagnose(run.marathon.apps["/web"]).awaits_urls
+        run.wait(1)
+        seen.add((run.answers["a/x"][-1], awaits))
+    assert seen == {(f"/old v0{LOCKED}", True), (f"/web v0{LOCKED}", False)}
+
+
+def test_an_app_awaits_the_path_that_a_cancelled_app_guards_for_its_undone_version():
+    after = {"/web": Member("a"), "/admin": GUARD, "/z": Member(program=CRASHES, needs="/web")}
+    run = FolderRun(Change({"/web": Member("b", program=SLOW), "/z": Member()}, after))
+    run.play(until=lambda: "/admin" not in run.marathon.apps)
+    seen = set()
+    for _ in range(100):
+        awaits = run.marathon.diagnose(run.marathon.apps["/web"]).awaits_urls
+        run.wait(1)
+        seen.add((run.answers["a/"][-1], awaits))
+    assert seen == {("/web v1", True), ("404", False)}
+
+
 @pytest.mark.parametrize("elect_at", ELECTIONS[1:])
 @pytest.mark.parametrize("name", MOVES)
 def test_a_url_moves_under_new_leaders(name, elect_at):
