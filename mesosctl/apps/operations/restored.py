@@ -42,9 +42,11 @@ def await_tasks(
 ) -> None:
     """Poll Marathon until each app has its expected number of running tasks.
 
-    `expected` has the number of tasks by app id. Some instances were on agents that are now drained, and so accept no
-    tasks. `drained` lists the host of each such instance, by app id. If such an instance fits on no other agent, it is
-    reported but not waited for.
+    `expected` has the backup's number of tasks by app id. A deployment in the backup continues, and may end some of
+    them. So the tasks that no definition asks for are not waited for.
+
+    Some instances were on agents that are now drained, and so accept no tasks. `drained` lists the host of each such
+    instance, by app id. If such an instance fits on no other agent, it is reported but not waited for.
 
     Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if Marathon keeps declining all
     offers.
@@ -58,14 +60,16 @@ def await_tasks(
     while True:
         with suppress_unless_refused(TransportError, Unavailable):
             apps = fetch_app_states(marathon, expected)
-            running_now = sum(min(expected[id], _count_running_tasks(app)) for id, app in apps.items())
+            wanted = {id: min(expected[id], app.desired_instances) for id, app in apps.items()}
+            total = sum(wanted.values())
+            running_now = sum(min(wanted[id], _count_running_tasks(app)) for id, app in apps.items())
 
             # A missing task is "stranded" if it was on a drained agent and fits on no other agent. Do not wait for such
             # tasks.
             stranded_counts: dict[str, int] = {}
             incomplete_apps = []
             for id, app in apps.items():
-                missing = expected[id] - _count_running_tasks(app)
+                missing = wanted[id] - _count_running_tasks(app)
                 if missing <= 0:
                     continue
                 if missing <= len(drained.get(id, ())) and _has_no_place(app):

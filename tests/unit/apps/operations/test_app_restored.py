@@ -1,17 +1,19 @@
 """How long `mesosctl restore` waits for the apps, against a simulated clock."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from mesosctl.apps.operations import restored
+from mesosctl.clients.errors import NotFound
 from mesosctl.errors import MesosctlError
 from tests.unit.apps.answers import answered, queued
 
 DECLINED = {"rejectSummaryLastOffers": [{"reason": "UnfulfilledConstraint", "declined": 3, "processed": 3}]}
 
 
-def wait(states, queue=(), drained=None):
+def wait(states, queue=(), drained=None, saved=None):
     """The seconds that it waited, and its error. `states` gives the states of an app's two tasks at a time."""
     now = [0.0]
 
@@ -25,8 +27,8 @@ def wait(states, queue=(), drained=None):
 
     try:
         restored.await_tasks(
-            SimpleNamespace(apps=apps, queue=lambda: queued(queue)),
-            {"/web": 2},
+            SimpleNamespace(apps=apps, pod=Mock(side_effect=NotFound("no such pod")), queue=lambda: queued(queue)),
+            saved or {"/web": 2},
             str,
             lambda: now[0],
             sleep,
@@ -49,6 +51,15 @@ def test_a_task_may_take_minutes_to_start():
 
 def test_tasks_that_only_the_backup_knows_do_not_count():
     assert wait(lambda now: [] if 2 <= now < 20 else ["TASK_RUNNING"] * 2) == (25, "")
+
+
+@pytest.mark.parametrize("saved", [{"/web": 3}, {"/web": 2, "/removed": 1}])
+def test_tasks_that_a_deployment_in_the_backup_ends_are_not_waited_for(saved):
+    assert wait(lambda now: ["TASK_RUNNING"] * (2 if now >= 20 else 1), saved=saved) == (25, "")
+
+
+def test_an_instance_that_did_not_run_at_the_backup_is_not_waited_for():
+    assert wait(lambda now: ["TASK_RUNNING"], saved={"/web": 1}) == (5, "")
 
 
 def test_only_the_instances_of_a_drained_host_are_not_waited_for():
