@@ -48,9 +48,10 @@ def write_over(
 
 
 def keep_for_good(path: Path, reason: str) -> KeptBackup:
-    """Give a file a name under which no later backup replaces or deletes it. Raises OSError."""
-    kept = next(name for name in _generate_kept_names(path) if not name.exists())
-    preserve_as(path, kept)
+    """Give a file a name under which no later backup replaces or deletes it, unless it has one. Raises OSError."""
+    kept = next(name for name in _generate_kept_names(path) if not name.exists() or name.samefile(path))
+    if not kept.exists():
+        preserve_as(path, kept)
     return KeptBackup(kept, reason)
 
 

@@ -254,8 +254,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
 
     def _keep_source_of_restore(self, context: ClusterWriter) -> None:
         """Keep the file for good if an unfinished restore may need it. Its apps may run, with the damaged data."""
-        # A file with a second name has already been kept.
-        if FillProgress(context.cluster, "").may_need(self.file) and self.file.stat().st_nlink == 1:
+        if FillProgress(context.cluster, "").may_need(self.file):
             try:
                 kept = previous.keep_for_good(self.file, "")
             except OSError as error:

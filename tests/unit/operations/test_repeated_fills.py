@@ -237,6 +237,18 @@ def test_a_backup_keeps_the_file_of_an_unfinished_restore_once(half_restored):
     assert [path.read_bytes() for path in previous.list_kept_backups(FILE)] == [source]
 
 
+def test_a_file_that_is_kept_for_two_reasons_gets_one_name(half_restored):
+    half_restored.back_up("/notes", stops=False)
+    assert len(previous.list_kept_backups(FILE)) == 1
+
+
+def test_the_file_of_an_unfinished_restore_is_kept_although_it_has_another_link(half_restored):
+    link = Path("snapshot")
+    link.hardlink_to(FILE)
+    half_restored.back_up("/", stops=False)
+    assert [path.samefile(link) for path in previous.list_kept_backups(FILE)] == [True]
+
+
 def test_a_backup_after_a_finished_restore_keeps_no_file(half_restored):
     half_restored.restore_apps()
     half_restored.back_up("/", stops=False)
