@@ -182,7 +182,7 @@ def test_an_unfinished_restore_costs_neither_the_other_apps_their_backup_nor_its
     assert advice in said
     assert "the saved volume" in cluster.run("restore night.backup --app /night/other --replace-volume")
 
-    (kept,) = re.findall(r"kept as (\S+)", said)
+    (kept,) = set(re.findall(r"kept as (\S+)", said))
     cluster.run(f"restore {kept} --app /night/db --replace-volume")
     assert cluster.last_starts("/night/db") == ["saved"]
 
