@@ -44,8 +44,9 @@ def show_changes(run: PlannedRun, dry_run: Report | None) -> list[SettingChange]
     """Show and return the changed settings of the hosts that a run changes. Without a `dry_run`, make one if needed."""
     context = run.context
     names = [host.name for host in context.limit.hosts if host.name in context.facts]
-    if not dry_run and (differing := {name for change in find_changes(run) for name in change.hosts}):
-        dry_run = context.on(*map(context.cluster.host, differing)).dry_run_steps(run.steps)
+    if not dry_run and find_changes(run):
+        # A run on only the edited hosts could be refused, because some changes are safe only on the whole cluster.
+        dry_run = context.dry_run_steps(run.steps)
         if dry_run.interrupted:
             raise KeyboardInterrupt
     if dry_run:

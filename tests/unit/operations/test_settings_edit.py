@@ -14,6 +14,7 @@ from mesosctl.inspection.proxy import proxy_processes
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.setup import remaining_overrides
 from mesosctl.resources.program import APPLIED_SETTINGS, Lock, Mode, compile_program
+from mesosctl.tasks import safety_checks
 from tests.helpers.toolkit.fake_services import AGENT, MISTAKES, FakeServices
 
 HEADING = "Settings changed since the run of "
@@ -67,6 +68,14 @@ def test_yes_the_json_and_the_audit_log_have_the_list(cluster):
     assert run["changed_settings"] == [planned]
     assert "ingress.timeout  30 → 3\n" in cluster.bootstrap("--run", run["run"], command=["audit"])
     assert plan(cluster, expect=0) == []
+
+
+def test_an_edit_of_one_host_is_judged_as_a_run_on_the_whole_cluster(cluster, monkeypatch):
+    checked = Mock(wraps=safety_checks.run_checks)
+    monkeypatch.setattr(safety_checks, "run_checks", checked)
+    cluster.set("hosts.a2.flags.gc_delay", "3weeks")
+    assert "3weeks on a2" in cluster.bootstrap()
+    assert {call.args[1].changes_members for call in checked.call_args_list} == {True}
 
 
 def test_a_limit_leaves_the_edit_to_the_other_hosts_and_stages(cluster):
