@@ -6,7 +6,7 @@ This is the last step of `mesosctl restore` (`operations/recovery/restore.py`).
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 
 from mesosctl.apps.inspection.waiting import fetch_app_states
 from mesosctl.clients.errors import Unavailable
@@ -38,12 +38,14 @@ def await_tasks(
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
     *,
+    defined: Collection[str],
     drained: Mapping[str, Sequence[str]] | None = None,
 ) -> None:
     """Poll Marathon until each app has its expected number of running tasks.
 
     `expected` has the backup's number of tasks by app id. A deployment in the backup continues, and may end some of
-    them. So the tasks that no definition asks for are not waited for.
+    them. So the tasks that no definition asks for are not waited for. `defined` has the ids of the backup's apps and
+    pods: if Marathon lacks one of them, its tasks are missing.
 
     Some instances were on agents that are now drained, and so accept no tasks. `drained` lists the host of each such
     instance, by app id. If such an instance fits on no other agent, it is reported but not waited for.
@@ -56,12 +58,14 @@ def await_tasks(
     running = -1  # so that the first poll always reports progress
     started_at = changed_at = clock()
     incomplete_apps: list[AppState] = []
+    absent: dict[str, int] = {}
 
     while True:
         with suppress_unless_refused(TransportError, Unavailable):
             apps = fetch_app_states(marathon, expected)
             wanted = {id: min(expected[id], app.desired_instances) for id, app in apps.items()}
-            total = sum(wanted.values())
+            absent = {id: count for id, count in expected.items() if id in defined and id not in apps}
+            total = sum((wanted | absent).values())
             running_now = sum(min(wanted[id], _count_running_tasks(app)) for id, app in apps.items())
 
             # A missing task is "stranded" if it was on a drained agent and fits on no other agent. Do not wait for such
@@ -79,7 +83,7 @@ def await_tasks(
 
             if running_now != running:
                 running, changed_at = running_now, clock()
-                on_progress(f"{running} of {plural(total, 'task')} running" if total else "no tasks to wait for")
+                on_progress(_describe_progress(running, total, sum(expected.values())))
 
             is_complete = running + sum(stranded_counts.values()) == total
             if is_complete and clock() - changed_at >= SETTLED_SECONDS:
@@ -93,13 +97,20 @@ def await_tasks(
         if has_timed_out or (are_all_declined and clock() - changed_at > DECLINED_SECONDS):
             # Explain the first few apps. `app.waiting` says why Marathon has not launched the app's tasks.
             lines = [
-                f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps[:MAX_LISTED_NAMES]
-            ]
+                *(f"  {id}: Marathon does not have it, although the backup does" for id in absent),
+                *(f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps),
+            ][:MAX_LISTED_NAMES]
             raise MesosctlError(
                 "\n".join([f"everything is restored, but only {max(running, 0)} of {total} tasks are running", *lines]),
                 fix="Marathon keeps trying. mesosctl app list shows the apps, and mesosctl app update changes one",
             )
         sleep(1)
+
+
+def _describe_progress(running: int, wanted: int, saved: int) -> str:
+    """Return how many of the wanted tasks run, and why these are fewer than the backup's, if they are."""
+    reason = f" (the backup had {saved - wanted} more, which no app asks for)" if saved > wanted else ""
+    return (f"{running} of {plural(wanted, 'task')} running" if wanted else "no tasks to wait for") + reason
 
 
 def _is_declined(app: AppState) -> bool:

@@ -356,11 +356,13 @@ class Restore(Operation[RestorePlan, Restored]):
         drained_by_app = {
             app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()
         }
+        data = self._select_data(plan.migration)
         with context.apis() as apis:
             await_tasks(
                 apis.marathon,
-                trees.count_running_tasks(self._select_data(plan.migration)),
+                trees.count_running_tasks(data),
                 context.events.say,
+                defined=trees.list_app_versions(data),
                 drained=drained_by_app,
             )
         if self.saved:

@@ -13,7 +13,7 @@ from tests.unit.apps.answers import answered, queued
 DECLINED = {"rejectSummaryLastOffers": [{"reason": "UnfulfilledConstraint", "declined": 3, "processed": 3}]}
 
 
-def wait(states, queue=(), drained=None, saved=None):
+def wait(states, queue=(), drained=None, saved=None, defined=("/web",), tell=str):
     """The seconds that it waited, and its error. `states` gives the states of an app's two tasks at a time."""
     now = [0.0]
 
@@ -29,9 +29,10 @@ def wait(states, queue=(), drained=None, saved=None):
         restored.await_tasks(
             SimpleNamespace(apps=apps, pod=Mock(side_effect=NotFound("no such pod")), queue=lambda: queued(queue)),
             saved or {"/web": 2},
-            str,
+            tell,
             lambda: now[0],
             sleep,
+            defined=defined,
             drained=drained,
         )
     except MesosctlError as error:
@@ -41,7 +42,8 @@ def wait(states, queue=(), drained=None, saved=None):
 
 def test_a_backup_without_apps_has_no_tasks_to_wait_for():
     told = []
-    restored.await_tasks(SimpleNamespace(), {}, told.append, iter(range(100)).__next__, lambda seconds: None)
+    clock = iter(range(100)).__next__
+    restored.await_tasks(SimpleNamespace(), {}, told.append, clock, lambda seconds: None, defined=())
     assert told == ["no tasks to wait for"]
 
 
@@ -55,7 +57,15 @@ def test_tasks_that_only_the_backup_knows_do_not_count():
 
 @pytest.mark.parametrize("saved", [{"/web": 3}, {"/web": 2, "/removed": 1}])
 def test_tasks_that_a_deployment_in_the_backup_ends_are_not_waited_for(saved):
-    assert wait(lambda now: ["TASK_RUNNING"] * (2 if now >= 20 else 1), saved=saved) == (25, "")
+    told = []
+    assert wait(lambda now: ["TASK_RUNNING"] * (2 if now >= 20 else 1), saved=saved, tell=told.append) == (25, "")
+    assert told[-1] == "2 of 2 tasks running (the backup had 1 more, which no app asks for)"
+
+
+def test_an_app_of_the_backup_that_marathon_lacks_is_an_error():
+    _, error = wait(lambda now: ["TASK_RUNNING"] * 2, saved={"/web": 2, "/lost": 1}, defined=("/web", "/lost"))
+    assert "only 2 of 3" in error
+    assert "/lost: Marathon does not have it" in error
 
 
 def test_an_instance_that_did_not_run_at_the_backup_is_not_waited_for():
