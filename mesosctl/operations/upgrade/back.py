@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.engine.step import Step
@@ -187,29 +188,31 @@ def _list_route_fields(missing_features: Collection[str], hosts: Sequence[Host])
 def _check_route_changes(apps: listing.Listing, fields: Sequence[str]) -> Iterator[Problem]:
     """Refuse each app whose diagnosis has one of `fields` set, because the previous version would not wait for it."""
     for app in apps.apps:
-        id, diagnosis = app["id"], app.get("diagnosis", {})
-        if not any(map(diagnosis.get, fields)):
-            continue
+        if any(map(app.get("diagnosis", {}).get, fields)):
+            text, fix = _describe_route_change(app)
+            yield Problem(id="unfinished-release", hosts=(), text=text, fix=fix)
 
-        text = (
-            f"a release of {id} changes its routes and is not finished. The previous version would switch "
-            "them at once, which can break URLs or remove their password"
+
+def _describe_route_change(app: Mapping[str, Any]) -> tuple[str, str]:
+    """Return why an app's change of routes prevents a rollback, and how to finish or undo that change."""
+    id = app["id"]
+    if not app["diagnosis"].get("hasMixedRoutes"):
+        # The app's deployment may have nothing to do with the URL.
+        cancel = f". If the release under way has moved it, `mesosctl app cancel {id}` does that"
+        return (
+            f"another app still serves a URL that is moving to {id}. The previous version would move it at once, "
+            "which can break it or remove its password",
+            f"wait until {id} works and the other app's release has ended, as `mesosctl app list` shows, or give the "
+            f"URL back in the apps' labels{cancel if app.get('deployments') else ''}",
         )
-        if app.get("deployments"):
-            fix = f"wait for the release with `mesosctl app wait {id}`, or undo it with `mesosctl app cancel {id}`"
-        elif diagnosis.get("hasMixedRoutes"):
-            fix = f"wait until its new version works, or undo the release with `mesosctl app rollback {id}`"
-        else:
-            # The app may be new or unchanged, and so have no release to undo.
-            text = (
-                f"another app still serves a URL that is moving to {id}. The previous version would move it at "
-                "once, which can break it or remove its password"
-            )
-            fix = (
-                f"wait until {id} works and the other app's release has ended, as `mesosctl app list` shows, or "
-                "give the URL back in the apps' labels"
-            )
-        yield Problem(id="unfinished-release", hosts=(), text=text, fix=fix)
+
+    return (
+        f"a release of {id} changes its routes and is not finished. The previous version would switch them at once, "
+        "which can break URLs or remove their password",
+        f"wait for the release with `mesosctl app wait {id}`, or undo it with `mesosctl app cancel {id}`"
+        if app.get("deployments")
+        else f"wait until its new version works, or undo the release with `mesosctl app rollback {id}`",
+    )
 
 
 def _warn_of_unfinished_volume_changes(context: ClusterReader, missing_features: Collection[str]) -> list[str]:

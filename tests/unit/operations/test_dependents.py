@@ -218,7 +218,7 @@ def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeyp
     [
         ("route_switch", "hasMixedRoutes", "limits", [{"id": "d"}], "app cancel /web"),
         ("route_switch", "hasMixedRoutes", "limits", [], "app rollback /web"),
-        ("handovers", "awaitsUrls", "route_switch", [{"id": "d"}], "app cancel /web"),
+        ("handovers", "awaitsUrls", "route_switch", [{"id": "d"}], "has moved it, `mesosctl app cancel /web`"),
         ("handovers", "awaitsUrls", "route_switch", [], "give the URL back"),
     ],
 )
