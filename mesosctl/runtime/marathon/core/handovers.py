@@ -108,10 +108,14 @@ class Handovers:
     def list_routes(self) -> Iterator[IngressRoute]:
         """Yield a route without upstreams for each URL that its predecessor serves."""
         for app_id in sorted(self._successors):
-            yield from self.list_awaited_routes(app_id)
+            yield from self._list_awaited_routes(app_id)
 
-    def list_awaited_routes(self, app_id: str) -> Iterator[IngressRoute]:
-        """Yield those of these routes whose URL is moving to the app."""
+    def awaits_urls(self, app_id: str) -> bool:
+        """Return whether another app, which may be departing, still serves a URL that this app would get."""
+        return any(self._list_awaited_routes(app_id)) or self.core.routes.is_behind_departing_app(app_id)
+
+    def _list_awaited_routes(self, app_id: str) -> Iterator[IngressRoute]:
+        """Yield the predecessor's route for each URL that is moving to the app."""
         held = self.switch.held
         for handover in self.records.get(app_id).handovers:
             successor = self.core.routes.requested_urls.find(handover.claim)

@@ -477,7 +477,7 @@ class Marathon:
         diagnosis = self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
         record = self.release_records.get(app.id)
         if self.has_ingress and (record.routed or record.handovers):
-            awaits_urls = any(self._handovers.list_awaited_routes(app.id)) or self.routes.is_shielded(app.id)
+            awaits_urls = self._handovers.awaits_urls(app.id)
             diagnosis = _replace(diagnosis, has_mixed_routes=bool(record.routed), awaits_urls=awaits_urls)
         if turn and diagnosis.deploying and (target := self.rollbacks.predict_cancellation(turn.deployment, app.id)):
             progress = _replace(diagnosis.deploying, cancel_version=target.version, cancel_instances=target.instances)

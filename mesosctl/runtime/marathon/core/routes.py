@@ -151,11 +151,12 @@ class RouteTable:
     def list_moving_claims(self) -> set[IngressClaim]:
         return {claim for route in self._list_moving() for claim in route.claims}
 
-    def is_shielded(self, app_id: str) -> bool:
+    def is_behind_departing_app(self, app_id: str) -> bool:
         """Return whether a departing app keeps a URL from the app's old instances, which may rely on its password."""
-        held = self._switch.held.get(app_id)
-        claims = (claim for route in self._list_departing_routes() for claim in route.claims)
-        return held is not None and any(map(UrlIndex(list_routes(held)).find, claims))
+        if (old_version := self._switch.held.get(app_id)) is None:
+            return False
+        old_urls = UrlIndex(list_routes(old_version))
+        return any(old_urls.find(claim) for route in self._list_departing_routes() for claim in route.claims)
 
     def list_live_routes(self, only_id: str | None = None) -> Iterator[LiveRoute]:
         """Yield the routes that the ingress gets, for all apps or only for one."""
