@@ -24,6 +24,7 @@ try:
     from hypothesis.internal.conjecture import providers
     from hypothesis.internal.constants_ast import Constants
 
+    from tests.helpers.tiers.hangs import HangGuard
     from tests.helpers.tiers.scheduling import SCENARIOS, SHARED, Groups, assign_tier, group_of, turn
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
@@ -64,6 +65,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("markers", f"{mark}: a part of `make test-slow`")
     if config.args_source is pytest.Config.ArgsSource.TESTPATHS and not config.option.markexpr:
         config.option.markexpr = "not needs and not slow"  # a bare `pytest` is `make unit`
+    config.pluginmanager.register(HangGuard(config))
     _stop_ignoring_signals()
     gc.set_threshold(GC_THRESHOLD)  # as it would be anyway once a test has run a command
 
