@@ -185,12 +185,10 @@ def _list_route_fields(missing_features: Collection[str], hosts: Sequence[Host])
     return [name for lost, name in _ROUTE_FEATURES.items() if changes_marathon and lost in missing_features]
 
 
-def _check_route_changes(apps: listing.Listing, fields: Sequence[str]) -> Iterator[Problem]:
+def _check_route_changes(apps: listing.Listing, fields: Sequence[str]) -> list[Problem]:
     """Refuse each app whose diagnosis has one of `fields` set, because the previous version would not wait for it."""
-    for app in apps.apps:
-        if any(map(app.get("diagnosis", {}).get, fields)):
-            text, fix = _describe_route_change(app)
-            yield Problem(id="unfinished-release", hosts=(), text=text, fix=fix)
+    changes = (_describe_route_change(app) for app in apps.apps if any(map(app.get("diagnosis", {}).get, fields)))
+    return [Problem(id="unfinished-release", hosts=(), text=text, fix=fix) for text, fix in changes]
 
 
 def _describe_route_change(app: Mapping[str, Any]) -> tuple[str, str]:
