@@ -266,13 +266,14 @@ def root() -> None:
 
     from mesosctl.cli import keyboard
     from mesosctl.cli.expiry_warning import warn_of_expiry
-    from mesosctl.cli.interrupts import repeat_lost_interrupts
+    from mesosctl.cli.interrupts import repeat_lost_interrupts, treat_as_interrupt
     from mesosctl.cli.ssh_config_warning import print_ssh_config_warnings
     from mesosctl.transport.bastions import share_bastions
     from mesosctl.transport.http import certificate_ends
     from mesosctl.transport.logins.prompts import share_prompts
     from mesosctl.transport.pool import share_logins
 
+    treat_as_interrupt("SIGINT")
     context.with_resource(repeat_lost_interrupts())
 
     # All other commands end with a warning if a certificate expires soon. The module `certificate_ends` collects the

@@ -346,12 +346,9 @@ def treat_termination_as_interrupt() -> None:
 
     A cancelled CI job or a closed terminal then ends the command as cleanly as Ctrl-C does.
     """
-    import signal
+    from mesosctl.cli.interrupts import treat_as_interrupt
 
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        # Leave a signal alone if it is being ignored, as SIGHUP is under nohup.
-        if signal.getsignal(number) is signal.SIG_DFL:
-            signal.signal(number, signal.default_int_handler)
+    treat_as_interrupt("SIGTERM", "SIGHUP")
 
 
 def print_table(rows: Sequence[tuple[str, ...]], *, optional: Sequence[str] = (), ends_with_text: bool = False) -> None:

@@ -1,17 +1,50 @@
-"""Keeps Python from losing a Ctrl-C.
+"""Makes a Ctrl-C end the command, whatever code it hits.
 
-Python raises KeyboardInterrupt in whatever code is running. If that is a finalizer, such as `__del__` or the callback
-of a weak reference, Python only reports the exception, and the command carries on.
+Python raises KeyboardInterrupt in whatever code is running. Inside Paramiko or `threading`, that can leave a lock held
+or a packet half sent, so that the command's cleanup waits forever. Inside a finalizer, such as `__del__` or the
+callback of a weak reference, Python only reports the exception, and the command carries on.
 
 Before Python 3.13, the finalizer of a file-like object does not even report it. Such objects must be closed explicitly.
 """
 
 from __future__ import annotations
 
+import _thread
+import signal
 import sys
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from types import FrameType
+
+# A thread that is still inside those libraries after the last delay is waiting, and a wait is safe to interrupt.
+MAX_DELAYS, DELAY_SECONDS = 50, 0.002
+_delays = 0
+
+
+def treat_as_interrupt(*names: str) -> None:
+    """Make these signals raise KeyboardInterrupt. One that is being ignored, as SIGHUP is under nohup, stays so."""
+    for name in names:
+        if signal.getsignal(signal.Signals[name]) in (signal.SIG_DFL, signal.default_int_handler):
+            with suppress(ValueError):  # only the main thread may set a handler
+                signal.signal(signal.Signals[name], _interrupt_when_safe)
+
+
+def _interrupt_when_safe(number: int, frame: FrameType | None) -> None:
+    """Raise KeyboardInterrupt, or have the signal repeated if `frame` or one of its callers must not be interrupted."""
+    global _delays
+    while frame and frame.f_globals.get("__name__", "").partition(".")[0] not in ("paramiko", "threading"):
+        frame = frame.f_back
+    _delays = _delays + 1 if frame and _delays < MAX_DELAYS else 0
+    if not _delays:
+        raise KeyboardInterrupt
+    # A thread of `threading` could need a lock that the interrupted code holds.
+    _thread.start_new_thread(_repeat_signal, (_thread.get_ident(), number))
+
+
+def _repeat_signal(thread: int, number: int) -> None:
+    time.sleep(DELAY_SECONDS)
+    signal.pthread_kill(thread, number)
 
 
 @contextmanager

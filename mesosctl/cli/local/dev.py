@@ -7,7 +7,6 @@ prints the results.
 
 from __future__ import annotations
 
-import signal
 import time
 from collections.abc import Callable
 from typing import Any
@@ -15,7 +14,7 @@ from typing import Any
 import click
 
 from mesosctl import dev as cluster
-from mesosctl.cli.common import dry_run_option, output_option
+from mesosctl.cli.common import dry_run_option, output_option, treat_termination_as_interrupt
 from mesosctl.cli.screen import echo, render, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError
 
@@ -69,9 +68,7 @@ def dev(context: click.Context, /, keep: bool, detach: bool, dry_run: bool, **po
         cluster.refuse_second_cluster()
         return show_would_change("start a master, an agent and Marathon on this machine")
 
-    # Treat these signals like Ctrl-C, so that they stop the cluster too.
-    for signal_number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(signal_number, signal.default_int_handler)
+    treat_termination_as_interrupt()
     started_at = time.monotonic()
     dev_cluster = cluster.start(keep=keep, chosen_ports={program: port for program, port in ports.items() if port})
 

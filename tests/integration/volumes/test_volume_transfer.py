@@ -164,8 +164,11 @@ def test_the_app_runs_again_however_an_export_ends(store: Store, end: str, code:
             export.stdout.close()
         else:
             export.send_signal(signal.Signals[end])
-            export.stdout.read()
-        assert export.wait(120) == code, export.stderr.read()
+        try:
+            _, errors = export.communicate(timeout=120)
+        finally:
+            export.kill()
+        assert export.returncode == code, errors
     assert not any(instance["heldFor"] for instance in store.marathon.get("/v2/volumes").json["instances"])
     assert store.task(app) != task
 

@@ -48,8 +48,6 @@ def cli(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp
     """Runs a command line while the agents work. With `ends_as`, each task of a job ends in that state."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
-    # Only the main thread may set the handlers of signals.
-    monkeypatch.setattr("signal.signal", lambda *_: None)
     for module in (job_output, job_stop, waiting):
         monkeypatch.setattr(module, "POLL_SECONDS", 0.05)
 
