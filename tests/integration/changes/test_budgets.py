@@ -59,6 +59,6 @@ def gather_from_agent(cluster: Cluster, skipped: frozenset[Skippable]) -> Facts:
 
 
 def list_stable_facts(facts: Facts) -> dict[str, object]:
-    """Leave out the clock, and the interfaces and sockets that a target shares with other tests on this machine."""
-    changing = ("clock", "clock_uncertainty", "network", "firewall", "ownership")
+    """Leave out the clock, and the interfaces, bridges and sockets that a target shares with other tests."""
+    changing = ("clock", "clock_uncertainty", "network", "firewall", "ownership", "docker_start")
     return {field.name: getattr(facts, field.name) for field in fields(facts) if field.name not in changing}
