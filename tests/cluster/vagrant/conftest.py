@@ -75,7 +75,8 @@ def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
     needs.require("vagrant", "libvirtd", "qemu-system-x86_64")
     release, folder = request.param, tmp_path_factory.mktemp("vagrant")
     hosts = [SERVER, AGENT] if release == "bookworm" else [SERVER]
-    size = {} if release == "bookworm" else {"MESOSCTL_VAGRANT_MEMORY": "4096"}
+    # One emulated processor is too slow for all roles: ZooKeeper then misses its clients' heartbeats.
+    size = {} if release == "bookworm" else {"MESOSCTL_VAGRANT_MEMORY": "4096", "MESOSCTL_VAGRANT_CPUS": "2"}
     desk = Desk(
         folder, seconds=COMMAND_SECONDS, VAGRANT_DEFAULT_PROVIDER="libvirt", MESOSCTL_VAGRANT_RELEASE=release, **size
     )
