@@ -36,6 +36,8 @@ Vagrant.configure("2") do |config|
         override.vm.network "private_network", ip: host.address
         libvirt.memory = memory
         libvirt.cpus = cpus
+        # With a socket for each CPU, an emulated machine would fall back to a much slower clock source.
+        libvirt.cputopology sockets: 1, cores: cpus, threads: 1
       end
 
       machine.vm.provider "virtualbox" do |virtualbox, override|
