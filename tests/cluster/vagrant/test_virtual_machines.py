@@ -169,7 +169,9 @@ def test_the_site_may_install_apparmor_later(site: Site) -> None:
     assert_recovered(site)
 
     assert site.sh(site.agent, 'cat "/proc/$(pgrep -x unbound)/attr/current"') == "unbound (enforce)"
-    assert 'apparmor="DENIED"' not in site.sh(site.agent, "journalctl --boot --no-pager")
+    journal = site.sh(site.agent, "journalctl --boot --no-pager")
+    denials = [line for line in journal.splitlines() if 'apparmor="DENIED"' in line]
+    assert not denials, "\n".join(denials)
 
 
 def test_reset(site: Site) -> None:
