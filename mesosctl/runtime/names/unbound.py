@@ -49,7 +49,8 @@ def _render_base_configuration(settings: NamesSettings) -> str:
     """Return unbound's configuration without the records.
 
     `refuse_non_local` makes unbound answer only from its own data, and never ask other servers. The view `changing` is
-    explained at `Unbound._update_incrementally`.
+    explained at `Unbound._update_incrementally`. Newer releases would force a large send buffer, which loopback does
+    not need, and which Debian's AppArmor profile denies.
     """
     zones = "".join(
         f'  local-zone: "{zone}." static\n  local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"\n'
@@ -77,6 +78,7 @@ server:
   module-config: iterator
   rrset-roundrobin: yes
   so-reuseport: no
+  so-sndbuf: 0
   incoming-num-tcp: 100
   outgoing-port-avoid: 0-{last_local_port - _OUTGOING_PORTS}
   interface: {ADDRESS}
