@@ -20,7 +20,7 @@ from mesosctl.transport import TransportError
 APPS_SECONDS = 600
 """How long the apps may take to run again. The limit is generous because their images may have to be pulled."""
 DECLINED_SECONDS = 60
-"""How long to keep waiting without progress when Marathon declines every offer for the missing tasks.
+"""How long to keep waiting without progress when Marathon cannot start any of the missing tasks.
 
 Giving up at once would be too early, because more agents may still be registering.
 """
@@ -39,7 +39,7 @@ def await_tasks(
     sleep: Callable[[float], None] = time.sleep,
     *,
     defined: Collection[str],
-    drained: Mapping[str, Sequence[str]] | None = None,
+    drained: Mapping[str, Sequence[str]],
 ) -> None:
     """Poll Marathon until each app has its expected number of running tasks.
 
@@ -51,9 +51,8 @@ def await_tasks(
     instance, by app id. If such an instance fits on no other agent, it is reported but not waited for.
 
     Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if Marathon keeps declining all
-    offers.
+    offers for them or lacks their apps.
     """
-    drained = drained or {}
     total = sum(expected.values())
     running = -1  # so that the first poll always reports progress
     started_at = changed_at = clock()
@@ -92,17 +91,22 @@ def await_tasks(
                         on_progress(f"{id} waits for {host}, which is drained. To start it: mesosctl undrain {host}")
                 return
 
-        are_all_declined = bool(incomplete_apps) and all(map(_is_declined, incomplete_apps))
+        is_stuck = bool(incomplete_apps or absent) and all(map(_is_declined, incomplete_apps))
         has_timed_out = clock() - started_at > APPS_SECONDS
-        if has_timed_out or (are_all_declined and clock() - changed_at > DECLINED_SECONDS):
+        if has_timed_out or (is_stuck and clock() - changed_at > DECLINED_SECONDS):
             # Explain the first few apps. `app.waiting` says why Marathon has not launched the app's tasks.
             lines = [
-                *(f"  {id}: Marathon does not have it, although the backup does" for id in absent),
+                *(
+                    f"  {id}: Marathon does not have it. Unless it was destroyed on purpose, bring it back with "
+                    f"`mesosctl restore FILE --app {id}`"
+                    for id in absent
+                ),
                 *(f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps),
             ][:MAX_LISTED_NAMES]
             raise MesosctlError(
-                "\n".join([f"everything is restored, but only {max(running, 0)} of {total} tasks are running", *lines]),
-                fix="Marathon keeps trying. mesosctl app list shows the apps, and mesosctl app update changes one",
+                "\n".join([f"the restore has ended, but only {max(running, 0)} of {total} tasks are running", *lines]),
+                fix="Marathon keeps trying to start the apps that it has. mesosctl app list shows them, and "
+                "mesosctl app update changes one",
             )
         sleep(1)
 

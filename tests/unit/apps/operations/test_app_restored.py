@@ -33,7 +33,7 @@ def wait(states, queue=(), drained=None, saved=None, defined=("/web",), tell=str
             lambda: now[0],
             sleep,
             defined=defined,
-            drained=drained,
+            drained=drained or {},
         )
     except MesosctlError as error:
         return now[0], str(error)
@@ -43,7 +43,7 @@ def wait(states, queue=(), drained=None, saved=None, defined=("/web",), tell=str
 def test_a_backup_without_apps_has_no_tasks_to_wait_for():
     told = []
     clock = iter(range(100)).__next__
-    restored.await_tasks(SimpleNamespace(), {}, told.append, clock, lambda seconds: None, defined=())
+    restored.await_tasks(SimpleNamespace(), {}, told.append, clock, lambda seconds: None, defined=(), drained={})
     assert told == ["no tasks to wait for"]
 
 
@@ -63,9 +63,21 @@ def test_tasks_that_a_deployment_in_the_backup_ends_are_not_waited_for(saved):
 
 
 def test_an_app_of_the_backup_that_marathon_lacks_is_an_error():
-    _, error = wait(lambda now: ["TASK_RUNNING"] * 2, saved={"/web": 2, "/lost": 1}, defined=("/web", "/lost"))
+    waited, error = wait(lambda now: ["TASK_RUNNING"] * 2, saved={"/web": 2, "/lost": 1}, defined=("/web", "/lost"))
+    assert waited == restored.DECLINED_SECONDS + 1
     assert "only 2 of 3" in error
     assert "/lost: Marathon does not have it" in error
+    assert "`mesosctl restore FILE --app /lost`" in error
+
+
+def test_an_app_that_marathon_lacks_does_not_shorten_the_wait_for_the_others():
+    waited, error = wait(
+        lambda now: ["TASK_RUNNING", "TASK_RUNNING" if now >= 300 else "TASK_STAGING"],
+        saved={"/web": 2, "/lost": 1},
+        defined=("/web", "/lost"),
+    )
+    assert waited > 300
+    assert "/web" not in error
 
 
 def test_an_instance_that_did_not_run_at_the_backup_is_not_waited_for():
