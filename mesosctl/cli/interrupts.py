@@ -13,17 +13,22 @@ import _thread
 import signal
 import sys
 import time
+import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
 
-# A thread that is still inside those libraries after the last delay is waiting, and a wait is safe to interrupt.
+# After the last delay, the interrupt is raised wherever the thread is. If it is still inside those libraries, it is
+# most likely waiting, and a wait is safe to interrupt.
 MAX_DELAYS, DELAY_SECONDS = 50, 0.002
 _delays = 0
 
 
 def treat_as_interrupt(*names: str) -> None:
-    """Make these signals raise KeyboardInterrupt. One that is being ignored, as SIGHUP is under nohup, stays so."""
+    """Make these signals raise KeyboardInterrupt from now on, if called in the main thread.
+
+    A signal that is being ignored, as SIGHUP is under nohup, stays ignored.
+    """
     for name in names:
         if signal.getsignal(signal.Signals[name]) in (signal.SIG_DFL, signal.default_int_handler):
             with suppress(ValueError):  # only the main thread may set a handler
@@ -33,11 +38,12 @@ def treat_as_interrupt(*names: str) -> None:
 def _interrupt_when_safe(number: int, frame: FrameType | None) -> None:
     """Raise KeyboardInterrupt, or have the signal repeated if `frame` or one of its callers must not be interrupted."""
     global _delays
-    while frame and frame.f_globals.get("__name__", "").partition(".")[0] not in ("paramiko", "threading"):
-        frame = frame.f_back
-    _delays = _delays + 1 if frame and _delays < MAX_DELAYS else 0
-    if not _delays:
+    packages = {caller.f_globals.get("__name__", "").partition(".")[0] for caller, _ in traceback.walk_stack(frame)}
+    if packages.isdisjoint({"paramiko", "threading"}) or _delays >= MAX_DELAYS:
+        _delays = 0
         raise KeyboardInterrupt
+
+    _delays += 1
     # A thread of `threading` could need a lock that the interrupted code holds.
     _thread.start_new_thread(_repeat_signal, (_thread.get_ident(), number))
 
