@@ -49,8 +49,8 @@ def _render_base_configuration(settings: NamesSettings) -> str:
     """Return unbound's configuration without the records.
 
     `refuse_non_local` makes unbound answer only from its own data, and never ask other servers. The view `changing` is
-    explained at `Unbound._update_incrementally`. Newer releases would force a large send buffer, which loopback does
-    not need, and which Debian's AppArmor profile denies.
+    explained at `Unbound._update_incrementally`. `so-sndbuf: 0` keeps the system's send buffer. Without it, newer
+    versions of unbound force a large one, which loopback does not need, and which Debian's AppArmor profile denies.
     """
     zones = "".join(
         f'  local-zone: "{zone}." static\n  local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"\n'
