@@ -1,12 +1,13 @@
 """The benchmark's run stays as cheap for a host as it is. `tests.bench.budgets` has the same for a real cluster."""
 
-from dataclasses import fields
+from dataclasses import fields, replace
 from pathlib import Path
 
 import pytest
 
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
+from mesosctl.facts.docker_start import DockerStartFacts
 from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable, mark_not_gathered
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
@@ -60,5 +61,8 @@ def gather_from_agent(cluster: Cluster, skipped: frozenset[Skippable]) -> Facts:
 
 def list_stable_facts(facts: Facts) -> dict[str, object]:
     """Leave out the clock, and the interfaces, bridges and sockets that a target shares with other tests."""
-    changing = ("clock", "clock_uncertainty", "network", "firewall", "ownership", "docker_start")
+    changing = ("clock", "clock_uncertainty", "network", "firewall", "ownership")
+    if type(facts.docker_start) is DockerStartFacts:  # a skipped group has a placeholder
+        shared = ("bridges", "busy_bridges", "filters_bridges", "routes", "always_forwards", "forward_rules")
+        facts = replace(facts, docker_start=replace(facts.docker_start, **dict.fromkeys(shared)))
     return {field.name: getattr(facts, field.name) for field in fields(facts) if field.name not in changing}
