@@ -9,6 +9,7 @@ from unittest import mock
 
 import pytest
 
+from mesosctl.apps.operations import restored
 from mesosctl.clients.zookeeper import open_session
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
@@ -191,6 +192,31 @@ def test_repeating_a_killed_restore_of_everything_keeps_the_new_rows(three):
     assert "will be skipped" in three.mesosctl("restore", str(kept), *restore[2:]).stdout
     assert read(three, "db", "h2") == ["first", "newer"]
     three.sh("h2", f"sed -i /newer/d {WORK_DIR}/volumes/roles/*/db#*/rows")
+
+
+def destroy_and_await(marathon, expected, *arguments, **options):
+    marathon.destroy("/gone", force=True)
+    restored.await_tasks(marathon, expected, *arguments, **options)
+
+
+def test_an_app_that_is_destroyed_while_a_restore_waits_comes_back_as_advised(three):
+    deploy(three, "gone", "h1")
+    file = back_up(three)
+    failed = forked.mesosctl(
+        ("restore", file, "--replace-volume", "/gone", *CONFIRM),
+        Path.cwd(),
+        three.environment(),
+        constants={"mesosctl.operations.recovery.restore.await_tasks": destroy_and_await},
+    )
+    assert failed.returncode == ExitCode.FAILED
+
+    advice = commands_in(" ".join(failed.stderr.split()))[0]
+    assert advice == ["restore", "FILE", "--app", "/gone"]
+    for _ in range(2):
+        three.mesosctl("restore", file, *advice[2:], *CONFIRM)
+        assert read(three, "gone", "h1") == ["first"]
+    three.green_status()
+    three.mesosctl("app", "destroy", "/gone", "--yes")
 
 
 def test_repeating_a_failed_restore_keeps_the_new_rows_of_the_finished_app(three):
