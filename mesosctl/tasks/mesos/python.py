@@ -99,7 +99,7 @@ def find_python_warning(facts: Facts) -> tuple[str, str] | None:
     if version and is_rhel_python_311:
         return f"{version} no longer gets security fixes from Red Hat", f"dnf install python3.12, {next_step}"
     if re.search(r"\d(a|b|rc)\d", version):
-        return f"{version} is a pre-release", f"install a final release as python3.12 or later, {next_step}"
+        return f"{version} is a pre-release", f"install a final release as python3.12 to python3.14, {next_step}"
     return None
 
 

@@ -1,0 +1,37 @@
+"""Which Python interpreters the facts find, and in which order."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from mesosctl.tasks.mesos.python import OLDEST_PYTHON
+
+ROOT = Path(__file__).parents[3]
+SCRIPT = (ROOT / "mesosctl/facts/host.sh").read_text()
+[NEWEST_MINOR] = re.findall(r"(?m)^NEWEST_PYTHON := 3\.(\d+)", (ROOT / "Makefile").read_text())
+SUPPORTED = [f"python3.{minor}" for minor in range(OLDEST_PYTHON[1], int(NEWEST_MINOR) + 1)]
+
+
+def find_pythons(folder, *installed):
+    for name in installed:
+        (folder / name).touch(mode=0o755)
+    program = [
+        'note_python() { echo "${1##*/}"; }',
+        re.search(r"(?ms)^locate\(\) \{.*?^\}", SCRIPT)[0],
+        re.search(r"(?ms)^\tfor _name in python3 .*?^\tdone", SCRIPT)[0],
+    ]
+    return subprocess.check_output(["/bin/sh", "-c", "\n".join(program)], env={"PATH": str(folder)}, text=True).split()
+
+
+@pytest.mark.parametrize("name", SUPPORTED)
+def test_each_supported_version_is_found_by_its_name(tmp_path, name):
+    assert find_pythons(tmp_path, name) == [name]
+
+
+@pytest.mark.parametrize("in_use", ["python3", "python3.11", "python3.12", "python3.13", "python3.14"])
+def test_a_host_keeps_the_interpreter_that_an_earlier_release_chose(tmp_path, in_use):
+    assert find_pythons(tmp_path, "python3.15", in_use)[0] == in_use
