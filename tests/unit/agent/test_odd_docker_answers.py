@@ -15,6 +15,7 @@ FINISHED = {"Id": "2", "Names": ["/other/link", "/mesos-2"], "State": "exited", 
     ("odd", "removed"),
     [
         ({"Id": "1", "Names": [], "State": "dead", "Created": 1}, ["1", "mesos-2"]),
+        ({"Id": "newer", "State": "exited", "Created": FINISHED["Created"]}, ["mesos-2", "newer"]),
         ({"Id": "1", "Names": None, "State": "dead", "Mounts": None, "Created": None}, ["1", "mesos-2"]),
         ({"Id": "1", "Names": ["/"], "State": "dead", "Mounts": [None, {"Type": "volume"}]}, ["1", "mesos-2"]),
         ({"Id": "1"}, ["mesos-2"]),
