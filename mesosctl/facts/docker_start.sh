@@ -19,6 +19,9 @@ note_forwarding() {
 
 	[ "$_forwarding" != 1 ] || { /lib/systemd/systemd-sysctl --cat-config || cat /etc/sysctl.d/*.conf /etc/sysctl.conf; } 2>/dev/null |
 		sed -nE "s,^[ 	-]*net.ipv4.(ip_forward|conf.all.forwarding)[ 	]*=[ 	]*([0-9]).*,$n forwarding_at_boot \2,p"
+	# The legacy iptables has no rules until its table is loaded. Asking it earlier would load kernel modules and create
+	# its lock file, after which SELinux may deny Docker the use of iptables.
+	grep -qsx filter /proc/net/ip_tables_names || ! iptables -V 2>/dev/null | grep -q legacy || return 0
 	! locate iptables || { timeout 20 iptables -w -S FORWARD 2>/dev/null || echo unreadable; } | sed "s/^/$n forward_rule /"
 }
 
