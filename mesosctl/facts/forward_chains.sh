@@ -14,7 +14,8 @@ list_forward_chains() {
 		/drop|reject/ && !drops { drops = "some" }
 		/policy drop|^[ \t]*(counter packets [0-9]+ bytes [0-9]+ )?(drop|reject)/ { drops = "all" }
 		/^\t}/ && forwards && drops { print admits ? "some" : drops, table, chain; forwards = "" }'
-	# Leave an unused legacy iptables alone, for the reason in docker_start.sh.
+	# Skip the legacy iptables until its table is loaded. It has no rules yet, and under SELinux a query could keep
+	# Docker from starting (see docker_start.sh).
 	grep -qsx filter /proc/net/ip_tables_names || ! iptables -V | grep -q legacy || return 0
 	timeout 10 iptables -w -S DOCKER-USER | awk '
 		/-j (DROP|REJECT)/ { print $3 == "-j" && NR == 2 ? "all" : "some", "iptables", $2; exit }'

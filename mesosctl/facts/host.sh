@@ -147,7 +147,8 @@ note_python() {
 }
 if [ "$python" = 1 ]; then
 	_real=
-	# 0.11.0 did not look for python3.15. It comes last, so that a host that runs Mesos keeps its interpreter.
+	# The runtime uses the first suitable interpreter. python3.15 is last, because otherwise an existing cluster that
+	# has it installed beside an older Python would switch to it.
 	for _name in python3 python3.14 python3.13 python3.12 python3.11 python3.15; do
 		# python3 is usually a link to one of the others
 		if locate $_name && [ "$_path" != "$_real" ]; then note_python "$_path" || note_python /usr/bin/$_name; fi

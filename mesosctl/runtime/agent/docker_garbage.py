@@ -122,7 +122,8 @@ class DockerGarbage:
 
         A container is of the kind CONTAINER_WITH_DATA if one of its anonymous volumes is not empty.
         """
-        # The engine lists the newest first. That order must break the ties of `created`, which has only whole seconds.
+        # `created` has only whole seconds, so the sort below keeps this order for containers of the same second.
+        # The engine lists the newest container first.
         containers = reversed(await self._engine.list_containers_with_label(f"{LABEL_AGENT}={self._work_dir}"))
         live = self._get_live_containers()
 

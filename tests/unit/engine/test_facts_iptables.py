@@ -1,4 +1,7 @@
-"""Looking at a host must not wake its legacy iptables. tests/machines/test_reboot.py shows the harm under SELinux."""
+"""The facts query the legacy iptables only if its table `filter` is loaded.
+
+Under SELinux, an earlier query keeps Docker from starting. tests/machines/test_reboot.py covers that on real hosts.
+"""
 
 import subprocess
 from importlib.resources import files
