@@ -2,7 +2,7 @@
 # The Ansible collection mesosctl.cluster. Its plugins need the Python package mesosctl of the same version; see docs/ansible.md.
 namespace: mesosctl
 name: cluster
-version: 0.12.0
+version: 0.13.0
 readme: roles/README.md
 authors:
   - The authors of mesosctl

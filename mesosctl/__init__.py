@@ -4,4 +4,4 @@ It automates the steps of the Mesos install guide. `mesosctl.cli` is the command
 Mesos-compatible runtime that it installs on the hosts. docs/architecture.md describes the other packages.
 """
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"

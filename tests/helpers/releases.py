@@ -12,6 +12,7 @@ COMMITS = {
     "0.9.0": "547a391e",
     "0.10.0": "2f9fec5e",
     "0.11.0": "0faae6993",
+    "0.12.0": "506f8c269",
 }
 """The commit of each version, oldest first. It is also the name of the release's folder in `tests/data/formats`."""
 
