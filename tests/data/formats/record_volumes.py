@@ -1,4 +1,4 @@
-"""Records an export of a volume, a backup with volumes, unfinished moves, and a host's notes after a finalized upgrade.
+"""Records what is stored for volumes, and a host's notes after a finalized upgrade.
 
 README.md says how to run it.
 """
@@ -11,6 +11,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -42,6 +43,22 @@ def record(site: lab.Lab, folder: Path, output: Path) -> None:
     def step(resident: dict[str, Any], name: str, **call: Any) -> None:
         run(f"api -X POST /v2/volumes/{resident['id']}/{name} --data -", json.dumps(call))
 
+    def keep_progress(name: str, line: str, is_reached: Callable[[dict[str, Any]], object]) -> None:
+        """Run a command, and save its progress as an interruption would leave it once an entry `is_reached`."""
+
+        def if_reached() -> bytes | None:
+            try:
+                stored = (folder / "state/record/.fill-progress").read_bytes()
+            except FileNotFoundError:
+                return None
+            return stored if any(map(is_reached, json.loads(stored).values())) else None
+
+        with subprocess.Popen([sys.executable, "-m", "mesosctl", *line.split()], cwd=folder) as command:
+            progress = wait_until(if_reached, timeout=300, interval=0.01)
+        assert progress
+        assert command.returncode == 0
+        (output / name).write_bytes(progress)
+
     shutil.copy(site.key, folder / "login.key")
     first, second = (f"{host.name}={host.address}" for host in site.hosts)
     inventory = {"name": "record", "masters": [first], "agents": [first, second], "ssh": {"key": "login.key"}}
@@ -55,6 +72,11 @@ def record(site: lab.Lab, folder: Path, output: Path) -> None:
     run("volume export /reserved volume.tar --yes")
     (output / "volume.tar.gz").write_bytes(gzip.compress((folder / "volume.tar").read_bytes(), mtime=0))
     run("backup volumes.backup --volumes --yes --passphrase env:PASSPHRASE")
+    restore = (
+        "restore volumes.backup --app /reserved --app /switched --replace-volume --yes --passphrase env:PASSPHRASE"
+    )
+    keep_progress("restore-progress.json", restore, lambda entry: entry["filled"])
+    keep_progress("import-progress.json", "volume import /reserved volume.tar --yes", lambda entry: entry["trash"])
 
     for app in ("/reserved", "/switched"):
         step(instance(app, ready=True), "move", host="")

@@ -9,7 +9,6 @@ from click.testing import CliRunner
 from mesosctl.cli.diagnose.explain import explain
 from mesosctl.errors import UsageError
 from mesosctl.inspection.explain import manual
-from mesosctl.inspection.explain.former_pages import FORMER_PAGES
 
 ROOT = Path(__file__).parents[3]
 PAGE = "# Jobs\n\n## Run `a` job\n\n```sh\n# a comment\n```\n\n### Details\n\nMore.\n\n## Other\n"
@@ -61,18 +60,15 @@ def test_a_checkout_prints_its_own_pages():
     assert manual.read("docs/jobs.md") == (ROOT / "docs/jobs.md").read_text()
 
 
-def test_every_page_name_of_every_release_is_answered():
-    _comment, *names = (ROOT / "tests/data/released-pages.txt").read_text().splitlines()
-    assert "docs/teams.md" in names
-    for name in names:
-        assert manual.read(name).startswith("#"), name
-
-
-def test_a_former_page_leads_to_its_section_or_else_to_its_successor():
-    assert manual.read("docs/teams.md#share-the-cas-key").startswith("## Share the CA's key\n")
-    assert manual.read("docs/teams.md#no-such-section") == manual.read("docs/users.md")
-    assert manual.read("docs/takeover.md").startswith("## Take over a cluster\n")
-
-
-def test_no_former_name_hides_a_page():
-    assert [name for name in FORMER_PAGES if (ROOT / "docs" / name).exists()] == []
+@pytest.mark.parametrize(
+    ("name", "nearest"),
+    [
+        ("docs/proxi.md", "docs/proxy.md, docs/reference/proxy.md"),
+        ("docs/reference/jobs.md", "docs/jobs.md, docs/reference/fields.md"),
+        ("docs/teams.md", "docs/users.md"),
+    ],
+)
+def test_an_unknown_page_gets_those_with_a_similar_name_or_title(name, nearest):
+    with pytest.raises(UsageError) as caught:
+        manual.read(name)
+    assert caught.value.fix.startswith(f"did you mean {nearest}? ")
