@@ -38,7 +38,7 @@ _PLACES = {
 
 
 def _complete_page(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    return sorted(f"docs/{page}" for page in manual.find_pages() if f"docs/{page}".startswith(incomplete))
+    return sorted(page for page in manual.find_pages() if page.startswith(incomplete))
 
 
 @click.command(short_help="Explain a field, an inventory key or the id of a problem.")
@@ -61,6 +61,7 @@ def explain(id: str | None) -> None:
       mesosctl explain agent-removed        # the id of a problem
       mesosctl explain docs                 # the manual's table of contents
       mesosctl explain docs/jobs.md         # one page of the manual
+      mesosctl explain CHANGELOG.md         # what each release changes
     """
     if not id:
         _print_declarations(catalogue.DECLARATIONS, ids_only=True)

@@ -168,7 +168,7 @@ def _warn_about_outdated_folder(cluster: Cluster, facts: Facts) -> list[Resource
     text = (
         "note: Docker no longer updates its folder centos/8, which ends with 26.1.3. For security fixes, set "
         "docker.rpm_folder to rhel, and run mesosctl bootstrap and then mesosctl patch; see `mesosctl explain "
-        "docs/reference/earlier-releases.md#get-docker-updates-on-release-8`"
+        "docs/systems.md#get-docker-updates-on-release-8`"
     )
     return [Command(name="outdated folder of Docker's repository", check=f"echo {sh(text)}", apply=":")]
 

@@ -231,7 +231,7 @@ def test_an_idle_agent_that_leaves_its_group_loses_its_service(site: Repository)
 
 
 def test_what_an_earlier_release_gave_an_unrelated_host_can_be_taken_back(site: Repository, tmp_path: Path) -> None:
-    """Follows docs/reference/earlier-releases.md."""
+    """Follows docs/reference/ansible.md."""
     site.cluster.sh("h3", "systemctl start docker")
     untouched = site.files("h3"), site.process_of("h3", "docker")
     archive = subprocess.check_output(["git", "archive", BEFORE_THE_GROUPS, "mesosctl", "roles"], cwd=ROLES.parent)

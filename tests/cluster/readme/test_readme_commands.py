@@ -35,7 +35,7 @@ from tests.helpers.tiers.demo import readme_inventory
 from tests.helpers.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
-CLONE = ("README.md", "pyproject.toml", "mesosctl", "examples", "docs")
+CLONE = ("README.md", "CHANGELOG.md", "pyproject.toml", "mesosctl", "examples", "docs")
 """What of the repository the commands need."""
 INSTALL = "pipx install ."
 BOOTSTRAP = "mesosctl bootstrap inventory.yaml"

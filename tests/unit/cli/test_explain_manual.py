@@ -16,10 +16,11 @@ PAGE = "# Jobs\n\n## Run `a` job\n\n```sh\n# a comment\n```\n\n### Details\n\nMo
 
 @pytest.fixture
 def installed(tmp_path, monkeypatch):
-    """Pretend that mesosctl is installed in a virtual environment, with a manual of two pages."""
+    """Pretend that mesosctl is installed in a virtual environment, with a manual of two pages and a changelog."""
     folder = tmp_path / "share/doc/mesosctl"
     folder.mkdir(parents=True)
     (folder / "README.md").write_text("# Contents\n")
+    (folder / "CHANGELOG.md").write_text("# Changelog\n\n## 1.2.0\n")
     (folder / "jobs.md").write_text(PAGE)
     monkeypatch.setattr(
         manual, "__file__", str(tmp_path / "lib/python3.11/site-packages/mesosctl/inspection/explain/manual.py")
@@ -32,6 +33,8 @@ def installed(tmp_path, monkeypatch):
         ("docs", "# Contents\n"),
         ("docs/jobs.md", PAGE),
         ("docs/jobs", PAGE),
+        ("CHANGELOG.md", "# Changelog\n\n## 1.2.0\n"),
+        ("../../CHANGELOG.md#120", "## 1.2.0\n"),
         ("jobs.md#other", "## Other\n"),
         ("docs/jobs.md#run-a-job", "## Run `a` job\n\n```sh\n# a comment\n```\n\n### Details\n\nMore.\n"),
     ],
@@ -53,11 +56,12 @@ def test_a_wrong_name_gets_advice(installed, name, advice):
 def test_the_package_contains_every_page():
     data_files = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["data-files"]
     packaged = {page for patterns in data_files.values() for pattern in patterns for page in ROOT.glob(pattern)}
-    assert packaged == set(ROOT.glob("docs/**/*.md"))
+    assert packaged == {ROOT / "CHANGELOG.md", *ROOT.glob("docs/**/*.md")}
 
 
-def test_a_checkout_prints_its_own_pages():
-    assert manual.read("docs/jobs.md") == (ROOT / "docs/jobs.md").read_text()
+@pytest.mark.parametrize("name", ["docs/jobs.md", "CHANGELOG.md"])
+def test_a_checkout_prints_its_own_pages(name):
+    assert manual.read(name) == (ROOT / name).read_text()
 
 
 @pytest.mark.parametrize(
@@ -65,6 +69,7 @@ def test_a_checkout_prints_its_own_pages():
     [
         ("docs/proxi.md", "docs/proxy.md, docs/reference/proxy.md"),
         ("docs/reference/jobs.md", "docs/jobs.md, docs/reference/fields.md"),
+        ("changelog.md", "CHANGELOG.md"),
         ("docs/teams.md", "docs/users.md"),
     ],
 )

@@ -19,7 +19,7 @@ from tests.helpers.repository.markdown import CODE_BLOCK
 ROOT = Path(__file__).parents[3]
 GUIDES = sorted(ROOT.glob("docs/*.md"))
 REFERENCE = sorted(ROOT.glob("docs/reference/*.md"))
-PAGES = [ROOT / "README.md", *GUIDES, *REFERENCE, *sorted(ROOT.glob("examples/*/README.md"))]
+PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", *GUIDES, *REFERENCE, *sorted(ROOT.glob("examples/*/README.md"))]
 
 SHELL_COMMAND = re.compile(r"(?:^ *|\$ |\| |&& )(mesosctl .*?)(?= +[#|&<>]|$)", re.MULTILINE)
 
