@@ -1,4 +1,4 @@
-"""Adds to `released.txt` what the present code offers, and prints the new lines."""
+"""Adds to `released.txt` what the present code offers, prints the new lines, and drops what the changelog removes."""
 
 from __future__ import annotations
 
