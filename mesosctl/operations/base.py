@@ -164,6 +164,8 @@ class Operation(ABC, Generic[P, R]):
     The operator must still agree to go on without the vault. So the operation's command must have the option
     `--accept`, which overrides a safety check.
     """
+    works_on_old_clusters = False
+    """Whether the operation also runs on a cluster that is too old for an upgrade; see `oldest_release.py`."""
     checks_services = False
     """Whether the cluster must afterwards be able to do all that it could before. See `operations/regressions`.
 

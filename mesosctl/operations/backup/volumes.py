@@ -136,6 +136,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     written: BackupWritten | None = field(default=None, init=False)
     """The result. It is set as soon as a file exists, even if the backup is partial and the operation then fails."""
     action = "backup"
+    works_on_old_clusters = True
     when_interrupted = READING_INTERRUPTED
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:

@@ -24,8 +24,8 @@ IDS = (
         IdKind.REFUSAL,
         "browser-certificate",
         meaning="The inventory has `browser_certificate`, but a host would run a Marathon that cannot present it: the "
-        "original Marathon, or the bundled one before 0.10.0.",
-        advice="Remove the key, or run `mesosctl upgrade` first.",
+        "original Marathon.",
+        advice="Remove the key.",
     ),
     declare(
         IdKind.REFUSAL,

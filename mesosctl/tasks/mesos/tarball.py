@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import re
 import tarfile
 from contextlib import suppress
 from pathlib import Path
@@ -20,13 +21,16 @@ def detect_runtime(cluster: Cluster, source: MesosTarball) -> str:
     return _inspect_tarball(path, path.stat().st_mtime) if path.is_file() else APACHE
 
 
-def has_feature(cluster: Cluster, source: MesosTarball, feature: str) -> bool:
-    """Return whether a tarball of the bundled runtime lists a feature in its `shared/features.txt`."""
+def read_bundled_version(cluster: Cluster, source: MesosTarball) -> str:
+    """Return the version of the bundled runtime in a tarball, or "" if it has none or is not on this machine."""
+    if detect_runtime(cluster, source) != BUNDLED:
+        return ""
     with suppress(tarfile.TarError, OSError, EOFError), tarfile.open(locate_tarball(cluster, source.file)) as archive:
         for member in archive:
-            if member.name.endswith("/mesosctl/shared/features.txt") and (file := archive.extractfile(member)):
-                return f"\n{feature} ".encode() in file.read()
-    return False
+            if member.name.endswith("/mesosctl/__init__.py") and (file := archive.extractfile(member)):
+                match = re.search(rb'__version__ = "(.*)"', file.read())
+                return match[1].decode() if match else ""
+    return ""
 
 
 @functools.lru_cache(maxsize=8)

@@ -12,12 +12,10 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import MesosTarball
 from mesosctl.problems import Problem, Severity
 from mesosctl.security.certificates import find_top_issuer, read_chain
 from mesosctl.tasks.marathon import browser_certificate, own_keystore
-from mesosctl.tasks.mesos import tarball
-from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
+from mesosctl.tasks.mesos.python import has_own_marathon
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 
 
@@ -30,8 +28,8 @@ def find_refusals(survey: SurveyedRun) -> Iterator[Problem]:
         yield Problem(
             "browser-certificate",
             tuple(host.name for host in unfit),
-            "its Marathon cannot use browser_certificate, which needs the bundled Marathon of 0.10.0 or later",
-            "remove that key. If this is an older bundled Marathon, add the key again after `mesosctl upgrade`",
+            "its Marathon cannot use browser_certificate, which needs the bundled Marathon",
+            "remove that key",
         )
 
 
@@ -43,11 +41,7 @@ def _lacks_feature(survey: SurveyedRun, host: Host) -> bool:
     """Return whether the Marathon that the host has after the run cannot use `browser_certificate`."""
     cluster, facts = survey.cluster, survey.facts[host.name]
     keeps_program = has_own_marathon(cluster, host, facts) or (facts.mesos.marathon and not survey.installs_software)
-    if keeps_program:
-        return not facts.tls.supports_browser_certificate
-    if isinstance(cluster.distribution, MesosTarball) and not runs_bundled(cluster, host, facts):
-        return not tarball.has_feature(cluster, cluster.distribution, "browser_certificate")
-    return False
+    return bool(keeps_program) and not facts.tls.supports_browser_certificate
 
 
 def _test_certificates(cluster: Cluster, facts: Mapping[str, Facts], all_facts: Mapping[str, Facts]) -> list[Problem]:

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import base64
-import io
 import ssl
 import subprocess
-import tarfile
 from contextlib import suppress
 from dataclasses import replace
 from importlib.resources import files
@@ -236,19 +234,6 @@ def test_a_marathon_that_stays_must_have_the_feature():
     preinstalled = replace(cluster, distribution="preinstalled")
     assert list_refusals(preinstalled, make_facts(present={"marathon": "apache"}))[0].id == "browser-certificate"
     assert list_refusals(preinstalled, make_facts()) == []
-
-
-@pytest.mark.parametrize("is_current", [True, False])
-def test_a_tarball_of_the_runtime_must_have_the_feature(is_current):
-    features = files("mesosctl").joinpath("shared/features.txt").read_bytes() if is_current else b"\njobs jobs\n"
-    with tarfile.open("mesos.tar.gz", "w:gz") as archive:
-        for name, data in (("m/sbin/mesos-master", b"mesosctl.runtime"), ("m/mesosctl/shared/features.txt", features)):
-            member = tarfile.TarInfo(name)
-            member.size = len(data)
-            archive.addfile(member, io.BytesIO(data))
-    source = {"tarball": "mesos.tar.gz", "sha256": "a" * 64}
-    cluster = load_with_browser_certificate(CA.issue(NAME).pem, distribution=source)
-    assert len(list_refusals(cluster, make_facts())) == (0 if is_current else 1)
 
 
 BAD_CERTIFICATES = {
