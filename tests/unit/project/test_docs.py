@@ -24,6 +24,8 @@ MANUAL = [
     *ROOT.glob("roles/**/README.md"),
     *ROOT.glob("tests/**/README.md"),
 ]
+NOTES_OF_0_12 = " explain docs/reference/earlier-releases.md"
+"""The end of a command for mesosctl 0.12.0, whose manual has that page."""
 
 
 def test_every_exit_code_is_listed() -> None:
@@ -47,13 +49,20 @@ def test_links_lead_somewhere(page: Path) -> None:
             assert not anchor or anchor in anchors(target), link
 
 
+def list_messages(path: Path) -> list[str]:
+    """Return a module's strings. Docstrings are left out: they also cite the manuals of Mesos and Marathon."""
+    if "docs/" not in path.read_text():
+        return []
+    nodes = list_nodes(parse_file(path))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    texts = (str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+    return [text for text in texts if text != NOTES_OF_0_12]
+
+
 def printed_texts() -> Iterator[str]:
-    """What users may get to see. Docstrings are left out: they also cite the manuals of Mesos and Marathon."""
+    """What users may get to see."""
     for path in ROOT.glob("mesosctl/**/*.py"):
-        if "docs/" in path.read_text():
-            nodes = list_nodes(parse_file(path))
-            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
-            yield from (str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+        yield from list_messages(path)
     for pattern in ("mesosctl/**/*.j2", "mesosctl/**/*.sh", "roles/**/*.yml", "*.y*ml", "Vagrantfile", "vagrant/*.rb"):
         yield from (path.read_text() for path in ROOT.glob(pattern))
 
@@ -69,11 +78,7 @@ def test_links_that_the_program_prints_lead_somewhere() -> None:
 def test_messages_refer_to_the_manual_through_explain() -> None:
     """Someone who has installed mesosctl may have no checkout in which to open the page."""
     for path in ROOT.glob("mesosctl/**/*.py"):
-        if "docs/" in path.read_text():
-            nodes = list_nodes(parse_file(path))
-            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
-            texts = [str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]
-            assert not re.findall(r"(?<!mesosctl explain )\bdocs/[\w/-]+\.md", "\n".join(texts)), path
+        assert not re.findall(r"(?<!mesosctl explain )\bdocs/[\w/-]+\.md", "\n".join(list_messages(path))), path
 
 
 def test_the_table_of_contents_lists_every_page() -> None:
