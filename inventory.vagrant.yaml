@@ -1,6 +1,5 @@
 # The five machines that the Vagrantfile makes. See docs/local.md#run-a-cluster-with-vagrant.
 name: vagrant
-defaults: 3
 
 masters: [m1=192.168.56.11, m2=192.168.56.12, m3=192.168.56.13]
 zookeepers: [m1, m2, m3]

@@ -15,6 +15,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
+from mesosctl.model.origins import EDITION
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.support.addresses import is_address
@@ -28,10 +29,14 @@ from mesosctl.transport.configuration.endpoint import Endpoints
 def is_cache_incomplete(cluster: Cluster) -> bool:
     """Whether the cache lacks the cluster's secrets, or lacks information about a host of the inventory.
 
-    No host is contacted, so a cache that is merely outdated is not noticed.
+    No host is contacted, so a cache that is merely outdated is usually not noticed.
     """
     state = ClusterState(cluster.state_dir)
     if cluster.vault and not state.secrets.exists():
+        return True
+
+    # A colleague may have finalized the upgrade that ends an old edition, and deleted `defaults` from the inventory.
+    if cluster.origins.edition < EDITION:
         return True
 
     if record := read_cached(state):

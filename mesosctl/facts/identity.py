@@ -34,16 +34,9 @@ class ClusterRecord:
     record.
     """
     edition: int = 1
-    """Which set of default values the cluster uses, for the settings that the inventory leaves out.
-
-    The sets are numbered, so that a cluster can keep its defaults when a new version of mesosctl changes them.
-
-    The full record has this number too. The number is repeated here for two reasons. mesosctl's Ansible roles cannot
-    read the full record when they run on an agent. And an older mesosctl may rewrite the full record without the
-    number.
-    """
+    """The edition from the full record, for a run that reaches no server."""
     has_operator_keys: bool = True
-    """False if the cluster has chosen not to have operator keys. This is repeated here for the same reasons."""
+    """False if the cluster has chosen not to have operator keys. This is repeated here for the same reason."""
 
 
 @frozen(kw_only=True)

@@ -5,8 +5,8 @@ The keys themselves are declared on the fields of `mesosctl.model` and `mesosctl
 order:
 
 - `load.py` is the entry point. It parses the file, and reads its values with the top-level section from `spec.py`.
-- `assemble.py` builds the cluster from them, with the hosts (`lists.py`, `host_settings.py`) and the defaults of its
-  edition (`editions.py`).
+- `assemble.py` builds the cluster from them, with the hosts (`lists.py`, `host_settings.py`) and the defaults
+  (`defaults.py`).
 - `checks/` reports the problems that involve several keys, such as two services on one port.
 
 The result is a `DeclaredCluster`. Once the hosts' facts are known, `resolve.py` completes it to a `Cluster`.

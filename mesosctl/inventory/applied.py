@@ -58,7 +58,7 @@ SCOPES = {
 }
 """The scope of each section or key. The longest name that fits decides. Hosts store these names."""
 
-_LOCAL_KEYS = ("bundle", "time.max_skew", "mesos.tls.certificate", "mesos.tls.key")
+_LOCAL_KEYS = ("defaults", "bundle", "time.max_skew", "mesos.tls.certificate", "mesos.tls.key")
 """The keys that matter only on the control machine."""
 _MERGED_KEYS = ("mesos.agent.", "docker.settings", "packages")
 """The beginnings of the keys that a host can override."""
@@ -136,7 +136,7 @@ def compare_settings(
 
 def _compare_host(old: SettingsByScope, new: SettingsByScope) -> Iterator[SettingChange]:
     for scope in old.keys() & new.keys():
-        for key in old[scope].keys() | new[scope].keys():
+        for key in (old[scope].keys() | new[scope].keys()).difference(_LOCAL_KEYS):
             unset = AppliedValue(_get_default(key), False)
             before, after = old[scope].get(key, unset), new[scope].get(key, unset)
             if before.value != after.value:

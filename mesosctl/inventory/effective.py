@@ -1,6 +1,6 @@
 """Lists every setting of a cluster with its value and its origin, for `mesosctl validate --effective`.
 
-A value may be set in the inventory, come from the *edition*, follow from other settings, or be the built-in default.
+A value may be set in the inventory, come from `defaults.py`, follow from other settings, or be its field's default.
 Secrets are never shown.
 """
 
@@ -34,9 +34,9 @@ class Origin(StrEnum):
     """Where the value of a setting comes from."""
 
     INVENTORY = "inventory"
-    EDITION = "edition"
+    DEFAULT = "default"
     LEFT_OUT = "left-out"
-    """The edition has a default for this key, but the cluster cannot support it."""
+    """The key has a default, but the cluster cannot support it."""
     DERIVED = "derived"
     """The value follows from other settings, such as `secure`, or from the hosts."""
     BUILT_IN = "built-in"
@@ -154,7 +154,7 @@ class Listing:
         self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False
     ) -> EffectiveSetting:
         """Return the setting at `path` with its origin. Whatever may be a secret is hidden."""
-        # `cluster.origins` records which keys got the edition's default, and which defaults were left out.
+        # `cluster.origins` records which keys got a default, and which defaults were left out.
         key, origins = ".".join(path), self._cluster.origins
         free_name = re.search(r"(?:flags|settings|attributes)\.(.*)", key)
         shown_value = hide_secrets(self._to_json(value), free_name[1] if free_name else "")
@@ -162,12 +162,11 @@ class Listing:
         left_out = [default for default in origins.left_out if default.key == key]
         if line:
             return EffectiveSetting(key=key, value=shown_value, origin=Origin.INVENTORY, line=line)
-        if key in origins.edition:
-            # The edition's default may apply to the cluster as a whole, and yet be left out on some hosts that cannot
-            # support it.
+        if key in origins.defaulted:
+            # A default may apply to the cluster as a whole, and yet be left out on hosts that cannot support it.
             hosts = [host for default in left_out for host in default.hosts]
             note = f"left out on {', '.join(hosts)}" if hosts else ""
-            return EffectiveSetting(key=key, value=shown_value, origin=Origin.EDITION, note=note)
+            return EffectiveSetting(key=key, value=shown_value, origin=Origin.DEFAULT, note=note)
         if left_out:
             return EffectiveSetting(key=key, value=shown_value, origin=Origin.LEFT_OUT, note=left_out[0].reason)
         return EffectiveSetting(key=key, value=shown_value, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from mesosctl.inventory.defaults import DEFAULTS
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.spec_lists import ALSO_SECTIONS, KEYS, LISTS
 
@@ -14,6 +15,14 @@ def json_schema() -> dict[str, Any]:
     It covers every key, type and range. Rules that involve several keys are checked only by `mesosctl validate`.
     """
     schema = INVENTORY.schema()
+
+    for default in DEFAULTS:
+        *sections, name = default.path
+        keys = schema["properties"]
+        for section_name in sections:
+            keys = keys[section_name].get("properties", {})  # flags have no schemas of their own
+        if name in keys:
+            keys[name]["default"] = list(default.value) if isinstance(default.value, tuple) else default.value
 
     # Keys such as `zookeeper` may hold a list of hosts instead of a section. Its items are those of `zookeepers`.
     for role in ALSO_SECTIONS:

@@ -33,7 +33,6 @@ def render_lab_inventory(
     """
     lines = [
         f"# Inventory of the lab {name}, written by `mesosctl lab up`.",
-        "# No passwords: whoever reaches the hosts can run commands as root. For real hosts, use `mesosctl init`.",
         f"name: {name}",
         "ssh:",
         "  user: root",

@@ -1,4 +1,4 @@
-"""The inventory's section `hardening`: optional restrictions that make a cluster safer."""
+"""The inventory's section `hardening`: restrictions that make a cluster safer."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class Hardening:
-    """The section `hardening`. Its restrictions could break an existing cluster, so they are opt-in."""
+    """The section `hardening`. `inventory/defaults.py` turns its restrictions on."""
 
     admin_credentials: tuple[str, ...] | None = setting(
         None,
@@ -39,8 +39,8 @@ class Hardening:
     task_user: str | None = setting(
         None,
         form.USER,
-        "The Unix account for commands and pods that set no `user`. mesosctl creates it on the agents. Without "
-        "this key, they run as root.",
+        "The Unix account for commands and pods that set no `user`. mesosctl creates it on the agents. With "
+        "`null`, they run as root.",
         example="mesos-task",
         cautions=[Caution(is_removed, "New tasks without a `user` will run as root.")],
     )

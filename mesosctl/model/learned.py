@@ -87,7 +87,7 @@ def list_optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
     """
     # The role for DNS names is optional only if a default has turned the feature on. If the operator has turned it on
     # in the inventory, the role is required.
-    if host.with_names and host.has(Role.AGENT) and describe_role_setting(Role.NAMES) in cluster.origins.edition:
+    if host.with_names and host.has(Role.AGENT) and describe_role_setting(Role.NAMES) in cluster.origins.defaulted:
         yield Role.NAMES
     declared = _declared_roles(host)
     yield from (role for role in cluster.optional_roles if role in declared and len(declared) > 1)

@@ -131,10 +131,9 @@ class Record:
     learned: Learned = Learned()
     """What was learned from the hosts and is not in the inventory, such as the ZooKeeper ids."""
     edition: int = 1
-    """The number of the set of default settings that applies if the inventory has no key `defaults`.
-
-    The value is also 1 for a cluster that uses none of these sets.
-    """
+    """The edition of the defaults that the cluster has had, or 1 if it had none. See `old_defaults.py`."""
+    taken_defaults: tuple[str, ...] = ()
+    """The keys whose default was replaced after 0.12.0, and about which the operator need not be asked again."""
     issued: tuple[IssuedCertificate, ...] = ()
     """The certificates that were issued to hosts, and have not been revoked."""
     revoked: tuple[Revocation, ...] = ()
@@ -236,6 +235,8 @@ def format_record(record: Record) -> str:
     for choice in ("has_operator_keys", "marathon_uses_gpus"):
         if fields[choice] is None:
             del fields[choice]
+    if not record.taken_defaults:
+        del fields["taken_defaults"]
     return msgspec.json.encode(fields).decode()
 
 

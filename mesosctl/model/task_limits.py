@@ -16,7 +16,7 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class TaskLimits:
-    """The section `tasks`. The defaults limit nothing."""
+    """The section `tasks`. `inventory/defaults.py` turns its limits on."""
 
     enforce_mem: bool | None = setting(
         None,

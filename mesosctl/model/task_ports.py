@@ -14,7 +14,7 @@ ALWAYS = "always"
 
 @frozen(kw_only=True)
 class TaskPorts:
-    """The section `task_ports`. The defaults admit everybody."""
+    """The section `task_ports`."""
 
     private: bool | str | None = setting(
         None,

@@ -64,8 +64,10 @@ class Draft:
 
     def set(self, key_path: KeyPath, value: Any) -> None:
         """Set a key, unless the value is that key's default."""
-        if find_default(key_path) == value:
-            return
+        if find_default(key_path) != value:
+            self.put(key_path, value)
+
+    def put(self, key_path: KeyPath, value: Any) -> None:
         section = self.values
         for name in key_path[:-1]:
             section = section.setdefault(name, {})

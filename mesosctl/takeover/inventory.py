@@ -16,6 +16,8 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.yaml_text import format_comment, format_flow
+from mesosctl.model import DeclaredCluster
+from mesosctl.model.old_defaults import NO_EDITION, list_missing_lines
 from mesosctl.takeover.cluster import UnsurveyedHost
 from mesosctl.takeover.draft import Draft, KeyPath, keys_of
 
@@ -23,6 +25,9 @@ HEADER_COMMENT = """\
 The inventory of a cluster that was set up by hand, read from its hosts by `mesosctl init --from`.
 What is not here has its default; `mesosctl schema` has all keys. See what mesosctl would change with `mesosctl plan`.
 """
+
+_HARMLESS_DEFAULTS = ("hardening.restrict_node_key", "hardening.protect_monitoring", "hardening.protect_zookeeper_root")
+"""The defaults that concern only what mesosctl adds to the cluster."""
 
 Line = tuple[KeyPath, str]
 """A pair of the path of a key, and the line of YAML that sets the key.
@@ -38,14 +43,16 @@ def format_draft(draft: Draft, unsurveyed_hosts: Sequence[UnsurveyedHost], path:
     says why. This is repeated until the text is valid. Raise MesosctlError if the error is in a key that cannot be left
     out.
     """
+    draft.values["secure"] = False  # the hosts' own credentials and certificates stay
     while True:
         lines = list(_format_lines(draft, unsurveyed_hosts))
         content = "\n".join(line for _, line in lines) + "\n"
-        errors = read_bytes(content.encode(), path, require_secrets=False).errors
-        if not errors:
-            return content + _format_remarks(draft)
+        loaded = read_bytes(content.encode(), path, require_secrets=False)
+        if loaded.cluster:
+            _turn_off_defaults(draft, loaded.cluster)
+            return "".join(f"{line}\n" for _, line in _format_lines(draft, unsurveyed_hosts)) + _format_remarks(draft)
 
-        error = errors[0]
+        error = loaded.errors[0]
         key_path: KeyPath = ()
         if 0 < error.line <= len(lines):
             key_path, _ = lines[error.line - 1]
@@ -58,6 +65,13 @@ def format_draft(draft: Draft, unsurveyed_hosts: Sequence[UnsurveyedHost], path:
         expected = f", expected {error.expected}" if error.expected else ""
         draft.remark("", f"{'.'.join(key_path)} cannot be taken over from the hosts: {error.message}{expected}")
         _remove_key(draft, key_path)
+
+
+def _turn_off_defaults(draft: Draft, cluster: DeclaredCluster) -> None:
+    """Add the keys whose defaults would change how the running cluster treats its tasks and clients."""
+    for old in list_missing_lines(cluster, NO_EDITION):
+        if old.key not in _HARMLESS_DEFAULTS:
+            draft.put(tuple(old.key.split(".")), old.value)
 
 
 def _is_essential(key_path: KeyPath) -> bool:
@@ -86,8 +100,8 @@ def _format_lines(draft: Draft, unsurveyed_hosts: Sequence[UnsurveyedHost]) -> I
     unsurveyed_names = {host.name for host in unsurveyed_hosts}
 
     for key in INVENTORY.keys.values():
-        value = values.get(key.name)
-        if value is None or value == {}:
+        value = values.get(key.name, {})
+        if value == {}:
             continue
 
         yield (), ""

@@ -24,13 +24,6 @@
         line: "{{ scenario_line }}"
       when: scenario_line is defined
 
-    - name: Secure a cluster of several hosts, as a new user's is
-      ansible.builtin.lineinfile:
-        path: "{{ lookup('ansible.builtin.env', 'MESOSCTL_INVENTORY') }}"
-        line: "{{ item }}"
-      loop: ["defaults: 3", "secure: true"]
-      when: scenario_hosts | default(1) > 1
-
     - name: Declare a proxy
       ansible.builtin.blockinfile:
         path: "{{ lookup('ansible.builtin.env', 'MESOSCTL_INVENTORY') }}"

@@ -15,9 +15,9 @@ from dataclasses import dataclass, field
 from functools import partial
 
 import pytest
+from mesosctl.inventory.editions import LATEST
 
 from mesosctl.errors import ExitCode
-from mesosctl.inventory.editions import LATEST
 from tests.helpers.waiting import eventually
 from tests.machines.conftest import Site, SiteFactory
 from tests.machines.databases import Database, Postgres, Redis

@@ -136,6 +136,8 @@ class StateImportView(View[StateImportPlan, StateImported]):
         echo(f"Nothing to change: this machine already has everything in {self._source}")
 
     def show_outcome(self, plan: StateImportPlan, outcome: StateImported) -> None:
+        if outcome.keeps_old_defaults:
+            echo(f"Added lines to {self.inventory} that keep the defaults of the cluster's earlier release.")
         missing = ", ".join(map(str, outcome.missing))
         first_step = f"copy {missing}, which the inventory names, to this machine; then " if missing else ""
         echo(f"Wrote {plural(len(plan.files), 'file')}. Next: {first_step}mesosctl plan {self.inventory}")

@@ -63,7 +63,7 @@ def check_security(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
 
 def _advise_opt_in(key: str, value: str = "true") -> str:
     """Return the advice to set a key of `hardening`."""
-    return f"add `{key}: {value}` under `hardening` in the inventory, then run: mesosctl bootstrap"
+    return f"set `{key}: {value}` under `hardening` in the inventory, then run: mesosctl bootstrap"
 
 
 def _advise_opt_in_with_task_user(hardening: Hardening, key: str) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from mesosctl.errors import Severity
 from mesosctl.inventory.checks.flags import collect_agent_flags
-from mesosctl.inventory.editions import LONGEST_TASK_USER
+from mesosctl.inventory.defaults import LONGEST_TASK_USER
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import OPERATOR

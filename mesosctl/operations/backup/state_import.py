@@ -7,11 +7,17 @@ machine. No host is contacted. `control_machine.py` decides which files to write
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inventory import edit
+from mesosctl.inventory.load import read
+from mesosctl.inventory.old_inventories import with_old_values
+from mesosctl.model.old_defaults import identify_edition
+from mesosctl.model.origins import EDITION
+from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import control_machine
 from mesosctl.operations.backup.contents import Contents
 from mesosctl.operations.base import Outcome, Plan
@@ -38,6 +44,8 @@ class StateImportPlan(Plan):
 class StateImported(Outcome):
     missing: Sequence[Path]
     """The files that the inventory refers to, but that are missing both from the export and on this machine."""
+    keeps_old_defaults: bool
+    """Whether the inventory has got the lines that keep the defaults of the release that made the export."""
 
 
 @dataclass
@@ -83,8 +91,37 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
 
     def apply(self, plan: StateImportPlan) -> StateImported:
         control_machine.apply(plan.files, self.contents, self.inventory)
-        return StateImported(missing=control_machine.find_missing_files(self.inventory))
+        is_written = any(file.path == self.inventory for file in plan.files)
+        return StateImported(
+            missing=control_machine.find_missing_files(self.inventory),
+            keeps_old_defaults=is_written and self._keep_old_defaults(),
+        )
+
+    def _keep_old_defaults(self) -> bool:
+        """Write the cluster's old defaults into its inventory, if it has any, and return whether that was done.
+
+        An inventory that cannot be loaded or edited stays as it is. `bootstrap` then prints the lines for it.
+        """
+        cluster = read(self.inventory, require_secrets=False).cluster
+        if not cluster:
+            return False
+
+        edition = cluster.origins.edition
+        if not cluster.defaults and _predates_record(self.contents):
+            edition = identify_edition(cluster, 1)
+        if edition < EDITION:
+            with suppress(RefusedError):
+                edit.write(self.inventory, with_old_values(cluster, edition))
+                return True
+        return False
 
     def leave_unchanged(self) -> None:
         """Record that the export was imported. This is called instead of `apply` if no file has to be written."""
         control_machine.apply([], self.contents, self.inventory)
+
+
+def _predates_record(contents: Contents) -> bool:
+    """Return whether an export is that of a cluster whose release neither kept a record nor stored what it learned."""
+    layout = ClusterState(Path())
+    was_set_up = contents.data is not None or layout.secrets.name in contents.state
+    return was_set_up and contents.state.keys().isdisjoint((layout.record.name, layout.learned.name))

@@ -355,12 +355,10 @@ IDS = (
     declare(
         IdKind.PREFLIGHT,
         "defaults",
-        meaning="The inventory uses the latest edition of the defaults, or sets the same keys itself. An edition is a "
-        "numbered set of recommended settings.",
-        consequence="An existing cluster never gets new defaults automatically, so it may lack protections that a new "
-        "cluster has.",
-        advice="Read [what the edition changes](../inventory.md#defaults), add the `defaults` line from the message "
-        "to the inventory, and run `mesosctl bootstrap`.",
+        meaning="The hosts' Marathon supports `marathon.secrets`, if that is set. The check also lists the [defaults "
+        "that are left out](defaults.md#defaults-that-are-left-out).",
+        consequence="Apps with secrets would not get them.",
+        advice="Remove `marathon.secrets` from the inventory, or use the bundled Marathon.",
     ),
     declare(
         IdKind.PREFLIGHT,

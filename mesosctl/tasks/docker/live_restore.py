@@ -5,7 +5,7 @@ belongs to the operator, so mesosctl never overrides a value that the operator h
 itself, it creates a marker file to remember that. On hosts without the permanent setting, the module `restart` turns
 live-restore on just for the duration of a restart.
 
-If the setting is only a default of the edition, mesosctl adds it only to a file that it has created itself, and does
+If the setting is only a default, mesosctl adds it only to a file that it has created itself, and does
 not put it back once somebody has removed it. Otherwise a program such as Puppet would keep restoring its own file, and
 each time restart Docker without live-restore. A note then tells the operator which line the file's owner can add.
 
@@ -125,7 +125,7 @@ def _find_obstacle(cluster: Cluster, facts: Facts, state: DaemonState) -> str:
     if engine.swarm:
         return "the engine is part of a swarm"
 
-    if "docker.live_restore" in cluster.origins.edition:
+    if "docker.live_restore" in cluster.origins.defaulted:
         advice = 'You can add "live-restore": true to that file or to `docker.settings`'
         if state.live_restore == "on" and LIVE_RESTORE not in state.settings:
             return f"somebody has removed it from {engine.config}. {advice}"

@@ -34,7 +34,7 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     if has_own_marathon(cluster, host, facts):
         if "secret_keys" not in cluster.marathon.flags:
             flags.pop("secret_keys", None)
-        if gpus.KEY not in cluster.origins.overridden:
+        if not gpus.has_own_features(cluster):
             flags.pop("enable_features", None)
 
     # The bundled Marathon must be told if the masters are Apache's.

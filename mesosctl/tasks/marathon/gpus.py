@@ -27,13 +27,18 @@ _SOME_GPUS = re.compile(r'(^|;)\s*gpus(\(.*?\))?:\s*0*[1-9]|"gpus"')
 """Matches an agent's flag `resources` with GPUs, as text (`cpus:4;gpus(ml):2`) or as JSON."""
 
 
+def has_own_features(cluster: DeclaredCluster) -> bool:
+    """Return whether the inventory lists Marathon's features. With `null`, it only removes the default ones."""
+    return KEY in cluster.origins.stated and "enable_features" in cluster.marathon.flags
+
+
 def choose_gpu_policy(cluster: Cluster, facts: Mapping[str, Facts], earlier: Record | None) -> Cluster:
     """Return the cluster with the choice in its record. The next run that stores the record makes it permanent.
 
     `earlier` is the record that this command has resolved before. Its choice stays, as agents may have changed since.
     """
     record = cluster.record
-    if not record or record.marathon_uses_gpus is not None or KEY in cluster.origins.overridden:
+    if not record or record.marathon_uses_gpus is not None or has_own_features(cluster):
         return cluster
 
     choice = earlier.marathon_uses_gpus if earlier else None
@@ -45,7 +50,7 @@ def choose_gpu_policy(cluster: Cluster, facts: Mapping[str, Facts], earlier: Rec
 def find_agents_to_ask(cluster: DeclaredCluster) -> set[str]:
     """Return the names of the agents whose facts the choice needs, even if `--limit` leaves them out."""
     names = {host.name for host in _list_gpu_agents(cluster)}
-    if not names or KEY in cluster.origins.overridden:
+    if not names or has_own_features(cluster):
         return set()
     cached = read_cached(ClusterState(cluster.state_dir))
     return set() if cached and cached.marathon_uses_gpus is not None else names
@@ -65,7 +70,7 @@ def _is_feature_default(cluster: DeclaredCluster) -> bool:
 
 def complete_flags(cluster: DeclaredCluster) -> Mapping[str, str]:
     """Return `marathon.flags`, with the feature added to `enable_features` if the cluster gets it."""
-    if KEY in cluster.origins.overridden or not _is_feature_default(cluster):
+    if has_own_features(cluster) or not _is_feature_default(cluster):
         return cluster.marathon.flags
     return {**cluster.marathon.flags, "enable_features": _add_feature(cluster)}
 
@@ -73,7 +78,7 @@ def complete_flags(cluster: DeclaredCluster) -> Mapping[str, str]:
 def describe_unused_gpus(cluster: Cluster) -> str:
     """Return a note with the setting that lets Marathon use an existing cluster's GPUs, or "" if none is needed."""
     is_kept_off = cluster.record and cluster.record.marathon_uses_gpus is False
-    if not is_kept_off or KEY in cluster.origins.overridden or not cluster.with_role(Role.MARATHON):
+    if not is_kept_off or has_own_features(cluster) or not cluster.with_role(Role.MARATHON):
         return ""
     names = [host.name for host in _list_gpu_agents(cluster)]
     if not names:

@@ -207,7 +207,7 @@ def _advise_on_volume(item: SetAside) -> str:
 def find_memory_warnings(hosts: Iterable[HostStatus]) -> Iterator[Problem]:
     """Yield a warning of `doctor` for each agent whose tasks hold memory that is now kept for the servers.
 
-    This is no failure, because a change of the edition causes it in a cluster that works as before.
+    This is no failure, because `reserve_server_memory` causes it in a cluster that works as before.
     """
     fix = (
         "move some tasks to other agents, lower their `mem`, or add memory; until then, a task that ends may not fit "

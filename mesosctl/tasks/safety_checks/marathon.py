@@ -102,7 +102,10 @@ def _explain_keeping_principal(name: str) -> str:
     """Return advice on how to keep the principal `name` in the inventory. `name` is "" if Marathon has no principal."""
     if name:
         return f"set mesos.authentication.marathon or marathon.flags.mesos_authentication_principal to {name}"
-    return "leave out mesos.authentication.marathon and marathon.flags.mesos_authentication_principal"
+    return (
+        "set marathon.flags.mesos_authentication_principal to null, and leave out mesos.authentication.marathon. "
+        "`mesosctl secure` can give Marathon a principal"
+    )
 
 
 def _check_mesos_role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

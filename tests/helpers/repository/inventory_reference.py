@@ -17,7 +17,7 @@ This page lists every key of `inventory.yaml`. For examples, see
 `mesosctl explain KEY`. The page is generated from `mesosctl/inventory/spec.py`.
 
 - A dot stands for nesting, so `ssh.user` is written as `ssh: {user: admin}`.
-- A default marked "edition 1" applies if the cluster has that [edition of the defaults](editions.md) or a later one.
+- A default is [left out](defaults.md#defaults-that-are-left-out) if the cluster cannot support it.
 - Write a password as `env:NAME` or `file:PATH`. `$NAME` is not expanded.
 - You can write any list as a single value, or as text with commas: `containerizers: docker,mesos`.
 - In the lists of hosts, entries with the same address and SSH port are one host, so its name and user are needed once.

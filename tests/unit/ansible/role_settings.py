@@ -17,7 +17,7 @@ import yaml
 from mesosctl.ansible.gate import ACCEPT
 from mesosctl.ansible.variables import DEFAULT_CLUSTER_NAME, GROUPS, SETTINGS
 from mesosctl.ansible.variables import HOST as HOST_VARIABLE
-from mesosctl.inventory.editions import EDITIONS, LATEST
+from mesosctl.inventory.key_reference import get_default
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.spec_lists import LISTS
 from mesosctl.inventory.yaml_text import format_flow
@@ -105,8 +105,6 @@ def _entry_point(role: str) -> dict[str, Any]:
 
     shared = _options(INVENTORY, "", _paths(role))
     shared["name"] = {"type": "str", "description": "Name of the cluster.", "default": DEFAULT_CLUSTER_NAME}
-    if "defaults" in shared:
-        shared["defaults"]["description"] = f"Edition of the defaults. Set it to {LATEST} for a new cluster."
     return {
         "short_description": "The settings that the role reads (a reference, not a file of tasks)",
         "description": [
@@ -147,8 +145,8 @@ def _option(path: str, key: Key, listed: list[str]) -> dict[str, Any]:
         option["choices"] = list(key.kind.words)
     if key.required:
         option["required"] = True
-    elif not isinstance(key.kind, Section) and key.default not in (None, (), {}):
-        option["default"] = yaml.safe_load(format_flow(key.default))
+    elif not isinstance(key.kind, Section) and (default := get_default(path, key)) not in (None, (), {}):
+        option["default"] = yaml.safe_load(format_flow(default))
 
     # The keys below free names, as in `docker.logins`, are shown by the example.
     if isinstance(key.kind, Section):
@@ -170,9 +168,6 @@ def _description(path: str, key: Key) -> str:
         sentences.append("A secret: take it from a vault, or write `env:NAME` or `file:PATH`.")
     elif isinstance(key.kind, Integer | Number):
         sentences.append(f"Range: {key.kind.note}.")
-    for number, edition in EDITIONS.items():
-        values = (format_flow(default.value) for default in edition if default.key == path)
-        sentences += [f"Default from edition {number} on: `{value}`." for value in values]
     if key.example and not key.kind.secret and not isinstance(key.kind, Boolean):
         sentences.append(f"Example: `{key.example}`.")
     return re.sub("`([^`]+)`", r"C(\1)", " ".join(sentences))

@@ -4,8 +4,8 @@ import json
 import re
 
 import pytest
-
 from mesosctl.inventory.editions import LATEST, assume_first_bootstrap
+
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from tests.unit.cli import command_line

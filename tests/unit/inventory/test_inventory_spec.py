@@ -13,9 +13,9 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
+from mesosctl.inventory.editions import EDITIONS
 
 from mesosctl.inventory import example, host_settings, spec
-from mesosctl.inventory.editions import EDITIONS
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema

@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from mesosctl.inventory.editions import EDITIONS, Default, apply_edition
 
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inspection.check.all_checks import run_all_checks
-from mesosctl.inventory.editions import EDITIONS, Default, apply_edition
 from mesosctl.inventory.effective import EffectiveSetting, list_effective_settings
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes

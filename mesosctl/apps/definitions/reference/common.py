@@ -33,7 +33,7 @@ DOWNLOAD = (
     Field("destPath", "The file's path in the sandbox.", if_omitted="the last part of the URL"),
 )
 
-GRACE_DEFAULT = "`3`, or with a persistent volume the inventory's `tasks.volume_grace_period` (60 from edition 3 on)"
+GRACE_DEFAULT = "`3`, or with a persistent volume the inventory's `tasks.volume_grace_period` (60 by default)"
 FORCE_PULL_MEANING = (
     "Whether to pull the image before every start, even if the agent has it. Use it for a tag that moves, such as "
     "`stable`."

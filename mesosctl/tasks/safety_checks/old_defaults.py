@@ -1,0 +1,103 @@
+"""Refuses to give a cluster new defaults that its operator has not chosen. `model/old_defaults.py` lists them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, old_defaults
+from mesosctl.model.old_defaults import OldDefault
+from mesosctl.model.origins import EDITION
+from mesosctl.problems import Problem
+
+OLD_DEFAULTS = "old-defaults"
+_CONSENT = f"defaults: {EDITION}"
+
+
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
+    """Return the refusal for a run that applies the inventory, if a default has changed under the cluster."""
+    return list(check_edition(cluster, facts)) or list(_check_later_changes(cluster))
+
+
+def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal if the cluster has an old edition of the defaults. It applies to every change."""
+    recorded = cluster.record.edition if cluster.record else EDITION
+    edition = cluster.defaults or old_defaults.identify_edition(cluster, recorded)
+    is_stored = bool(cluster.record and cluster.record.revision)
+
+    if is_stored and cluster.origins.edition < EDITION <= recorded:
+        yield Problem(
+            OLD_DEFAULTS,
+            (),
+            "the cluster has today's defaults, but the inventory would give it those of an earlier release",
+            f"update your checkout of the inventory, or set `{_CONSENT}`",
+        )
+    elif edition < EDITION:
+        yield _describe_choice(
+            cluster,
+            "the cluster has the defaults of an earlier release, and today's are safer",
+            old_defaults.list_missing_lines(cluster, edition),
+            f"Delete any line except `{_CONSENT}` to get that protection. `mesosctl plan` shows the effect",
+        )
+    elif recorded < EDITION and _would_secure_at_once(cluster, facts):
+        yield _describe_choice(
+            cluster,
+            "the cluster runs without passwords and TLS, and turning them on at once would cut off its tasks",
+            old_defaults.list_missing_lines(cluster, old_defaults.NO_EDITION),
+            "Then run `mesosctl upgrade`, `mesosctl upgrade --finalize` and `mesosctl secure`, which stops no task. "
+            "After that, delete the other lines to get those protections too",
+        )
+
+
+def _would_secure_at_once(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    """Return whether only the default turns `secure` on, in a cluster whose masters have run without it."""
+    masters = [host for host in facts.values() if host.mesos.master and host.mesos.master.started]
+    is_open = bool(masters) and not any(host.identity.authorities for host in masters)
+    return is_open and "secure" in cluster.origins.defaulted
+
+
+def _check_later_changes(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a refusal for the defaults that are new to this cluster. The next record then lists them as taken."""
+    record = cluster.record
+    if not (record and record.revision):
+        return
+
+    unsettled = [
+        old
+        for old in old_defaults.list_later_changes()
+        if old.key not in record.taken_defaults and old.key not in cluster.origins.stated and old.concerns(cluster)
+    ]
+    if unsettled:
+        yield _describe_choice(
+            cluster,
+            "this release has safer defaults, which can take something away from the running cluster",
+            unsettled,
+            "The keys that you leave out get their new defaults",
+            may_be_accepted=True,
+        )
+
+
+def _describe_choice(
+    cluster: Cluster, what: str, kept: Sequence[OldDefault], next_step: str, *, may_be_accepted: bool = False
+) -> Problem:
+    """Return the refusal, with the lines to paste. They are not indented, because YAML's top level must not be."""
+    lines = old_defaults.format_lines((old.key, f"{_format_value(old.value)}  # {old.drawback}") for old in kept)
+    if not may_be_accepted and cluster.defaults != EDITION:
+        lines.insert(0, _CONSENT)
+
+    where = "to the inventory" if cluster.path.is_file() else f"under `{cluster.path.name}`"
+    advice = f"to keep its present settings, add these lines {where}"
+    if cluster.defaults and _CONSENT in lines:
+        advice += f", in place of `defaults: {cluster.defaults}`"
+    sections = dict.fromkeys(old.key.partition(".")[0] for old in kept)
+    if existing := [f"`{name}`" for name in sections if name in cluster.origins.stated]:
+        advice += f". Merge them into the sections that it already has: {', '.join(existing)}"
+    if kept:
+        advice += ". Each comment says what the line leaves unprotected"
+
+    fix = "\n".join((f"{advice}:", "", *lines, "", f"    {next_step}"))
+    return Problem(OLD_DEFAULTS, (), what, fix, may_be_accepted=may_be_accepted)
+
+
+def _format_value(value: bool | str | None) -> str:
+    return "null" if value is None else str(value).lower() if isinstance(value, bool) else value
