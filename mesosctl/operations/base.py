@@ -122,8 +122,6 @@ class Impact:
     """The names of the stages that will be applied, or None for all stages."""
     leaving: Collection[str] = ()
     """The hosts that will leave the cluster. Their replacements, if any, are hosts of `desired_cluster`."""
-    removed_roles: Collection[str] = ()
-    """The roles, such as `ingress`, that no host will have afterwards. The plan tells the operator so."""
     interrupted: Collection[str] = ()
     """The apps and pods that will stop or lose instances. The plan tells the operator so."""
     replaces_ca: bool = False

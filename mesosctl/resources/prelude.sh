@@ -174,7 +174,7 @@ known_format() {
 	_format=
 	read -r _format <$S/format || :
 
-	# Format 2 is the same as 1. It only makes releases up to 0.3 refuse the host.
+	# Format 2 is the same as 1. Releases up to 0.12 wrote it when they finalized an upgrade.
 	[ "$_format" != 2 ] || return 0
 
 	cause=unknown-format

@@ -488,12 +488,11 @@ def _find_ingress_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> I
 def _find_announced_withdrawals(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
     """Yield the withdrawals of DNS names and of the ingress, if the operation removes these services on purpose.
 
-    A removal is on purpose in two cases. The service's role is in `impact.removed_roles`, the roles that the operation
-    shuts down. Or all hosts with that role leave the cluster.
+    A removal is on purpose if all hosts with that role leave the cluster.
     """
     for role, withdrawal in ((Role.NAMES, _NO_NAMES), (Role.INGRESS, _NO_INGRESS)):
         hosts = cluster.with_role(role)
-        if hosts and (role in impact.removed_roles or all(host.name in impact.leaving for host in hosts)):
+        if hosts and all(host.name in impact.leaving for host in hosts):
             yield replace(withdrawal, is_announced=True)
 
 

@@ -12,5 +12,5 @@ During an upgrade, each host keeps the files of its previous version. They stay 
 - `steps.py` has the steps that all of these run, and `firewall_rules.py` those for the firewall.
 - `host_settings.py` plans the changes that wait until the upgrade is finalized.
 - `choice.py` interprets `upgrade --to`, and `package_versions.py` finds the versions of the OS packages.
-- `features.py` and `new_fields.py` find out what would stop working after a rollback.
+- `features.py` finds out what would stop working after a rollback.
 """

@@ -91,7 +91,6 @@ class SystemdSupervisor(Supervisor):
 
     def _render_files(self) -> dict[Path, str]:
         drop_ins = _UNITS / f"{self._service}.service.d"
-        # The hook is in a drop-in, so that it still runs after a rollback has replaced the controller's unit.
         hook = shlex.join(("/bin/sh", str(drop_ins / _HOOK), self._service, self._run_dir, self._slice))
         files = {
             drop_ins / _HOOK: Path(__file__).with_name(_HOOK).read_text(),

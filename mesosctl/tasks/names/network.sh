@@ -119,7 +119,6 @@ repair)
 	open_firewall
 	;;
 down)
-	systemctl kill --signal=KILL "$name.service" 2>/dev/null || : # the programs of mesosctl 0.7 and earlier
 	close_firewall
 	remove_namespace
 	remove_guard

@@ -65,14 +65,11 @@ def test_ingress_serves_https_outlives_marathon_and_goes_without_a_trace(make_la
         cluster.sh("h1", "systemctl start marathon")
         shutil.copytree(ROOT / "mesosctl", tmp_path / "next" / "mesosctl")
         (tmp_path / "next" / "mesosctl" / "runtime" / "next.py").touch()
-        newer, previous = replace(cluster, code=tmp_path / "next"), cluster.sh("h2", "readlink -f /opt/mesos/current")
+        newer = replace(cluster, code=tmp_path / "next")
         assert "h2 service mesos-ingress" in newer.changed("upgrade", "--yes")
         assert https(cluster, "h2", 443, "shop.apps.example") == (200, "shop\n")
-        features = f"{previous.strip()}/lib/mesosctl/lib/*/site-packages/mesosctl/shared/features.txt"
-        cluster.sh("h2", f"sed -i /^ingress/d {features}")
-        rollback = newer.mesosctl("rollback", "--yes")
-        assert "the previous version has no ingress: h2" in rollback.stdout + rollback.stderr
-        assert cluster.sh("h2", "systemctl is-active mesos-ingress || true") == "inactive\n"
+        newer.mesosctl("rollback", "--yes")
+        assert cluster.sh("h2", "systemctl is-active mesos-ingress") == "active\n"
 
         cluster.mesosctl("reset", "--data", "--yes-really", cluster.lab.name)
         assert cluster.sh("h2", "ls -d /etc/mesos-* /var/lib/mesos-* /opt/mesos 2>/dev/null || true") == ""

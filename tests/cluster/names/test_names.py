@@ -136,13 +136,10 @@ def test_tasks_resolve_names_and_reach_vips_whatever_the_host_does(make_lab: Lab
 
         shutil.copytree(ROOT / "mesosctl", tmp_path / "next" / "mesosctl")
         (tmp_path / "next" / "mesosctl" / "runtime" / "next.py").touch()
-        newer, previous = replace(cluster, code=tmp_path / "next"), cluster.sh("h2", "readlink -f /opt/mesos/current")
+        newer = replace(cluster, code=tmp_path / "next")
         assert "h2 service mesos-names" in newer.changed("upgrade", "--yes")
-        features = f"{previous.strip()}/lib/mesosctl/lib/*/site-packages/mesosctl/shared/features.txt"
-        cluster.sh("h2", f"sed -i /^names/d {features}")
-        rollback = newer.mesosctl("rollback", "--yes")
-        assert "the previous version has no names" in rollback.stdout + rollback.stderr
-        assert cluster.sh("h2", "systemctl is-active mesos-names || true") == "inactive\n"
+        newer.mesosctl("rollback", "--yes")
+        assert cluster.sh("h2", "systemctl is-active mesos-names") == "active\n"
 
         cluster.mesosctl("reset", "--data", "--yes-really", cluster.lab.name)
         assert cluster.sh("h2", f"{traces}; ls -d /etc/mesos-* /var/lib/mesos-* 2>/dev/null || true") == ""

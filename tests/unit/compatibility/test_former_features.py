@@ -1,16 +1,13 @@
-"""`rollback` finds out what the previous release lacks: features, by its list or its modules, and credentials."""
+"""`rollback` finds out what the previous release lacks: features and credentials."""
 
 import json
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from mesosctl.distribution import bundled
 from mesosctl.engine.scripts import render_script
 from mesosctl.model.distribution import Platform
 from mesosctl.operations.upgrade import features
-from mesosctl.tasks.earlier_releases.feature_modules import FEATURE_MODULES
 
 SITE_PACKAGES = "lib/mesosctl/lib/python3.11/site-packages"
 
@@ -46,19 +43,9 @@ def told(tmp_path: Path, key: str) -> set[str]:
     return {line.split()[2] for line in lines if line.startswith(f"N {key} ")}
 
 
-def test_a_release_has_what_it_lists_whatever_its_modules(tmp_path):
-    listed = "# trash\njobs  unlike names\ningress_policy\n"
-    lacked = lacked_by(tmp_path, {features.FEATURE_LIST_PATH: listed, FEATURE_MODULES["users"]: ""})
-    assert lacked == set(features.list_names()) - {"jobs", "ingress_policy"}
-
-
-@pytest.mark.parametrize("folder", ["", "shared/"], ids=["before 0.5", "0.5"])
-def test_a_release_without_a_list_has_the_features_of_its_modules(tmp_path, folder):
-    assert lacked_by(tmp_path, {f"{folder}logins.py": ""}) == set(features.list_names()) - {"users"}
-
-
-def test_the_list_keeps_the_features_of_earlier_releases():
-    assert FEATURE_MODULES.keys() <= set(features.list_names())
+def test_a_release_has_what_it_lists(tmp_path):
+    lacked = lacked_by(tmp_path, {features.FEATURE_LIST_PATH: "# trash\njobs  unlike names\ningress_policy\n"})
+    assert lacked == features.read_descriptions().keys() - {"jobs", "ingress_policy"}
 
 
 def test_hosts_get_the_list_with_the_runtime():

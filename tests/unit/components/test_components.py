@@ -15,7 +15,6 @@ from mesosctl import tasks
 from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import LISTED_ROLES, Role
-from mesosctl.operations.upgrade import features
 from mesosctl.resources.types import Directory, File, FileReverted, Service, ServiceRemoved
 from mesosctl.tasks import components, ports
 from mesosctl.tasks.common import runtime_programs
@@ -101,9 +100,6 @@ class TestComponent:
         for key in keys:
             setting = functools.reduce(lambda value, name: {name: value}, reversed(key.split(".")), "/proc")
             assert "/proc belongs to the operating system" in [error.message for error in loaded(**setting).errors], key
-
-    def test_rollback_names_it_if_a_release_lacks_it(self, component, cluster):
-        assert bool(component.describe_rollback_loss(cluster)) is (component.role in features.list_names())
 
     def test_it_has_acceptance_checks(self, component):
         suite = ROOT / "mesosctl" / "verify" / "suite"

@@ -10,8 +10,6 @@ from typing import Any
 import pytest
 
 from mesosctl.errors import ExitCode
-from mesosctl.operations.dependents.listing import Listing
-from mesosctl.operations.upgrade.new_fields import find_affected_apps
 from mesosctl.runtime.coordination.registry import MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.protocol.tasks import TaskState
@@ -225,14 +223,3 @@ def test_marathon_without_jobs_is_named_as_such(words: str) -> None:
     with app_server.serving(lambda *_: (404, {"message": "URI not found"})) as server:
         done = cli("job", *words.split(), "--marathon", server.url)
     assert (done.returncode, "this Marathon has no jobs" in done.stderr) == (ExitCode.FAILED, True)
-
-
-def test_rollback_names_the_jobs_that_would_stop() -> None:
-    (loss,) = find_affected_apps(Listing(jobs=[job()]), ["jobs"], keeps_names=False)
-    assert str(loss).startswith("shop.dump: the previous version cannot run jobs")
-
-
-def test_rollback_names_the_jobs_that_would_lose_their_time_limit() -> None:
-    listing = Listing(jobs=[job(), job("shop.sync", timeoutSeconds=60)])
-    (loss,) = find_affected_apps(listing, ["job_timeouts"], keeps_names=False)
-    assert str(loss).startswith("shop.sync: the previous version ignores timeoutSeconds")

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from mesosctl.operations.dependents.listing import Listing
-from mesosctl.operations.upgrade.new_fields import find_affected_apps
 from mesosctl.runtime.protocol.tasks import UNLIMITED
-from mesosctl.shared.marathon_model import app_json, parse_app, parse_pod, pod_json, put
+from mesosctl.shared.marathon_model import parse_app, put
 from tests.helpers.runtime.marathon_api import Api, api_test
 
 APP = {"id": "/a", "cmd": "x", "cpus": 0.1, "mem": 32}
@@ -107,23 +105,3 @@ async def test_a_slash_may_come_before_a_pods_subresource(api: Api) -> None:
     await api("POST", "/v2/pods", POD)
     assert (await api("GET", "/v2/pods/g/p/::status")).json["id"] == "/g/p"
     assert len((await api("GET", "/v2/pods/g/p/::versions")).json) == 1
-
-
-def test_a_rollback_names_the_new_features_in_use() -> None:
-    volume = {"containerPath": "data", "mode": "RW", "persistent": {"size": 64}}
-    mounts = {id: {"containerPath": "/db", "mode": "RW", "hostPath": id} for id in ("data", "database")}
-    apps = [
-        APP,
-        {**APP, "id": "/limited", "resourceLimits": LIMITS, "check": {"http": {"port": 80}}},
-        {**APP, "id": "/far", "constraints": [["@region", "IS", "us"]]},
-        {**APP, "id": "/image", "container": {"type": "MESOS", "docker": {"image": "i"}}},
-        {**APP, "id": "/private", "secrets": {"pw": {"source": "pw"}}},
-        *(
-            {**APP, "id": id, "container": {"type": "DOCKER", "docker": {"image": "i"}, "volumes": [volume, mount]}}
-            for id, mount in mounts.items()
-        ),
-    ]
-    pod = pod_json(parse_pod({**POD, "containers": [{**CONTAINER, "resourceLimits": LIMITS}]}))
-    listing = Listing(apps=[app_json(parse_app(app)) for app in apps], pods=[{"spec": pod}])
-    named = [", ".join(group.ids) for group in find_affected_apps(listing, ["fields"], keeps_names=False)]
-    assert named == ["/limited, /g/p", "/limited", "/far", "/image", "/data", "/private"]

@@ -19,7 +19,7 @@ from mesosctl.operations.hosts import remove, unlock
 from mesosctl.operations.recovery import recover_quorum, recover_vault, refill_servers, without_backup
 from mesosctl.operations.recovery.apps import operation as restore_apps
 from mesosctl.operations.storage import lost_volumes, volume_transfer, volumes
-from mesosctl.operations.upgrade import features, forward
+from mesosctl.operations.upgrade import forward
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
 from tests.helpers.toolkit.fake_workload import FakeWorkload
@@ -54,9 +54,9 @@ def planned(operation, plan=None, *, is_answering=True):
     return prepare
 
 
-def upgraded_from(*lacks):
-    former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], missing_features=lacks)
-    return lambda workload, patch: patch.setattr(upgrade, "gather_former_version", lambda run: former)
+def upgraded(workload, patch):
+    former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[])
+    patch.setattr(upgrade, "gather_former_version", lambda run: former)
 
 
 def half_removed(workload, patch):
@@ -101,8 +101,7 @@ ROWS = (
     Row("secure --rotate --pause -y"),
     Row("upgrade -y"),
     Row("upgrade --finalize -y", prepare=planned(forward.Finalize)),
-    Row("rollback -y", "to 0.3.0", upgraded_from("limits", "serving", "ingress_policy", "moves")),
-    Row("rollback -y", "to 0.2.0", upgraded_from(*features.list_names())),
+    Row("rollback -y", prepare=upgraded),
     Row("drain a1 -y"),
     Row(
         "undrain a1",

@@ -9,7 +9,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.clients.residents import Residents
 from mesosctl.engine.limit import parse
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import load_inventory
@@ -25,7 +24,6 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems.accepted import Accepted
 from mesosctl.security import vault
 from mesosctl.shared.marathon_model import app_json, parse_app
-from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.transport import TransportError
 from tests.helpers.toolkit.fake_workload import APPS, FakeWorkload
 
@@ -195,60 +193,14 @@ def test_an_app_that_opts_out_of_the_ingress_does_not_depend_on_it(labels, is_se
     assert Uses("/a", app_json(app)).has_ingress_labels() is is_served
 
 
-def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):
-    lacks = ["limits", "ingress_policy", "moves"]
+def test_a_rollback_describes_what_the_previous_release_lacks(workload, cli, monkeypatch):
+    lacks = ["moves", "jobs"]
     former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], missing_features=lacks)
     monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
-    held = Resident(id="db.1", app="/db", incarnation=1, stopped=True, held_for="a restore")
-    monkeypatch.setattr(Residents, "list", lambda residents: [held])
-    workload.edit("{domains:", "{private_ports: true, strict_paths: true, domains:")
-    workload.apps["/web"]["labels"]["HAPROXY_0_BACKEND_PROTOCOL"] = "grpc"
-    workload.apps["/plain"]["user"] = "999:999"
-    workload.apps["/api"]["versionInfo"]["neverRoot"] = True
-    lines = cli("rollback -n", 2).err.splitlines()
-    assert [line.partition(":")[0] for line in lines] == [
-        "the previous version lacks ingress.private_ports",
-        "the previous version lacks ingress.strict_paths",
-        *("/web", "/plain", "/api", "/db"),
+    assert cli("rollback -n", 2).err.splitlines() == [
+        "the previous version lacks this feature: jobs and their schedules",
+        "the previous version lacks this feature: volumes move between agents",
     ]
-
-
-@pytest.mark.parametrize(
-    ("lost", "field", "unrelated", "deployments", "advice"),
-    [
-        ("route_switch", "hasMixedRoutes", "limits", [{"id": "d"}], "app cancel /web"),
-        ("route_switch", "hasMixedRoutes", "limits", [], "app rollback /web"),
-        ("handovers", "awaitsUrls", "route_switch", [{"id": "d"}], "has moved it, `mesosctl app cancel /web`"),
-        ("handovers", "awaitsUrls", "route_switch", [], "give the URL back"),
-    ],
-)
-def test_a_rollback_is_refused_while_it_would_switch_routes(
-    lost, field, unrelated, deployments, advice, workload, cli, monkeypatch
-):
-    lacks = [lost]
-    releases = {"m1": "old", "a1": "old"}
-    former = upgrade.Former(releases=releases, zookeepers={}, packages={}, obstacles=[], missing_features=lacks)
-    monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
-    cli("rollback -n", 2)
-
-    workload.apps["/web"] |= {"diagnosis": {"status": "deploying", field: True}, "deployments": deployments}
-    message = " ".join(cli("rollback -y", 4).err.split())
-    assert "[unfinished-release]" in message
-    assert advice in message
-    cli("rollback -n --limit a1", 2)
-
-    lacks[:] = [unrelated]
-    cli("rollback -n", 2)
-
-
-@pytest.mark.parametrize(("lacks", "names_passwords"), [("route_switch", True), ("limits", False)])
-def test_a_rollback_without_marathon_names_what_it_cannot_check(lacks, names_passwords, workload, cli, monkeypatch):
-    former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], missing_features=[lacks])
-    monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
-    monkeypatch.setattr("mesosctl.operations.upgrade.back.listing.fetch_from_running", lambda *_, **__: None)
-    message = " ".join(cli("rollback -n", 2).err.split())
-    assert "cannot check whether apps" in message
-    assert ("their password" in message) == names_passwords
 
 
 def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, monkeypatch):
