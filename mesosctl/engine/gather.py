@@ -299,7 +299,6 @@ class FactsReader(PrintedValues):
             enabled=frozenset(self.all("enabled")),
             started=frozenset(self.all("started")),
             running=frozenset(self.all("running")),
-            agent_pid=int(self.first("agent_pid") or 0),
             has_proxy_ca=bool(self.first("proxy_ca")),
             offline=bool(self.first("offline")),
             disks=disks.read(self),

@@ -203,8 +203,6 @@ class Facts:
     """The services that mesosctl has started, even if they were stopped since."""
     running: frozenset[str] = frozenset()
     """The enabled services that are running now, according to systemd."""
-    agent_pid: int = 0
-    """The process id of the running agent according to systemd, or 0."""
     has_proxy_ca: bool = False
     """Whether mesosctl has added a proxy's CA certificate to the trust store."""
     offline: bool = False

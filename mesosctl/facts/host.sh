@@ -89,13 +89,13 @@ if [ -d /run/systemd/system ]; then
 	# shellcheck disable=SC2086 # one word each
 	_shown=$(systemctl show -p Id -p ActiveState -p MainPID -p EnvironmentFiles -p ExecStop \
 		-p RequiredBy -p RequisiteOf -p BoundBy -p ConsistsOf -p PropagatesStopTo docker.service $_units 2>/dev/null)
-	_is_docker=1 _id='' _state='' _pid=''
+	_is_docker=1 _id='' _state=''
 	# shellcheck disable=SC2034 # docker.sh reads both variables
 	while IFS='=' read -r _key _value; do
 		case $_key in
 		Id) _id=${_value%.service} ;;
 		ActiveState) _state=$_value ;;
-		MainPID) if [ -n "$_is_docker" ]; then docker_main_pid=$_value; else _pid=$_value; fi ;;
+		MainPID) [ -z "$_is_docker" ] || docker_main_pid=$_value ;;
 		ExecStop) [ -z "$_is_docker" ] || note docker_stop_command "$_value" ;;
 		*By | *Of | *To) [ -z "$_is_docker" ] || docker_has_dependents=$docker_has_dependents$_value ;;
 		EnvironmentFiles)
@@ -106,8 +106,7 @@ if [ -d /run/systemd/system ]; then
 			;;
 		"")
 			if [ -z "$_is_docker" ] && [ "$_state" = active ]; then note running "$_id"; fi
-			if [ "$_id $_state" = "mesos-agent active" ]; then note agent_pid "$_pid"; fi
-			_is_docker='' _state='' _pid=''
+			_is_docker='' _state=''
 			;;
 		esac
 	done <<-END

@@ -100,14 +100,7 @@ home_open() {
 
 # home_keep CONTENT: reports a file that is as declared. Its folders may still need work.
 home_keep() {
-	if [ -n "$1" ] && has_folders_of_root; then
-		if is_dry_run; then say "$_home_index" pending "give its folders to the account"; return; fi
-		give_folders_to_owner
-		say "$_home_index" changed "give its folders to the account"
-		return
-	fi
-
-	# Releases up to 0.6.0 created ~/.ssh even if they wrote nothing into it.
+	# A file that we have created and that is gone may have left our folders behind.
 	if [ -z "$1" ] && [ -n "$_home_folder" ] && [ -z "$_home_mode" ] && ! is_dry_run; then
 		forget "$_home_index" "created $_home_path"
 		home_ascend
@@ -117,7 +110,6 @@ home_keep() {
 
 # home_check_writable: gives up if the file cannot be replaced. A dry run asks too, so that it plans nothing impossible.
 home_check_writable() {
-	if has_folders_of_root; then return 0; fi
 	_out=$(find_write_obstacle "$_home_path" "$_home_ids" "$_home_folder" 2>&1)
 	[ -z "$_out" ] || { home_give_up "cannot write $_home_path: $_out"; return 1; }
 }
@@ -141,12 +133,6 @@ find_write_obstacle() {
 
 # is_home_missing UID:GID HOME: the account is asked too, because root may be unable to see its home.
 is_home_missing() { [ -n "$2" ] && [ ! -e "$2" ] && ! as_owner "$1" test -e "$2"; }
-
-# has_folders_of_root: whether the home or the file's folder was left to root by a release up to 0.6.0.
-has_folders_of_root() { [ -n "$_home_folder" ] && { is_left_to_root "$_home_folder" || is_left_to_root "${_home_path%/*}"; }; }
-
-# shellcheck disable=SC3067 # dash and bash have -O
-is_left_to_root() { recorded "created $1" && [ ! -L "$1" ] && [ -d "$1" ] && [ -O "$1" ]; }
 
 # home_give_up REASON: skips the resource with its warning, or fails if it has none.
 home_give_up() {

@@ -140,27 +140,6 @@ def test_the_statistics_show_the_limits(host: SharedHost) -> None:
         assert used[app]["mem_limit_bytes"] / 2**20 in (32, 64)
 
 
-def test_an_agent_removes_the_memory_protection_of_an_earlier_release_and_keeps_its_tasks(host: SharedHost) -> None:
-    def protected() -> list[str]:
-        return host.sh(f"grep -rLx 0 --include=memory.low {SLICE} || :").split()
-
-    tasks, usual_settings = host.running(), settings(host, COMMANDS)
-    host.sh(f"""set -e
-        echo MemoryLow=768M >>/run/systemd/system/mesos.slice && systemctl daemon-reload
-        for group in {COMMANDS}; do echo 32M >$group/memory.low; done
-        docker update --memory-reservation 16m $(docker ps --quiet)""")
-    assert len(protected()) == 1 + len(tasks)
-
-    host.sh("systemctl restart mesos-agent")
-    eventually(lambda: not protected(), PATIENCE, explain=protected)
-    host.sh("systemctl daemon-reload")
-    assert not protected()
-    assert host.running() == tasks
-
-    # The commands have more CPU while their executors reconnect, and must then get their usual share again.
-    eventually(lambda: settings(host, COMMANDS) == usual_settings, PATIENCE)
-
-
 def test_systemd_leaves_the_weights_and_limits_alone(host: SharedHost) -> None:
     before = settings(host, SLICE, COMMANDS, CONTAINERS)
     assert {line.partition("memory.low:")[2] for line in before if "memory.low:" in line} == {"0"}

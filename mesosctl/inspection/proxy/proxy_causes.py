@@ -52,7 +52,7 @@ def _find_unreachable_proxies(run: Run) -> Iterator[Problem]:
 
 
 def _find_outdated_agents(run: Run, agents: Mapping[str, AgentProxy]) -> Iterator[Problem]:
-    fix = "`mesosctl bootstrap` gives the agents the inventory's settings; tasks keep running"
+    fix = "run `mesosctl bootstrap`, or `mesosctl restart mesos-agent` if that changes nothing; tasks keep running"
     for name, running in agents.items():
         if evidence := "\n".join(proxy_processes.describe_deviations(run.cluster, running)):
             yield Problem("proxy-outdated", (name,), evidence, fix, title="agents have outdated proxy settings")

@@ -83,16 +83,6 @@ home_abort() {
 	return 1
 }
 
-# give_folders_to_owner: once the shell is in a folder and has checked where it is, no link can redirect the change.
-give_folders_to_owner() {
-	_home_real=$(readlink -f -- "$_home_folder")
-	for _p in "$_home_folder" "${_home_path%/*}"; do
-		is_left_to_root "$_p" || continue
-		_out=$({ cd -P "$_p" && [ "$PWD" = "$_home_real${_p#"$_home_folder"}" ] && chmod go-w . && chown "$_home_ids" .; } 2>&1) ||
-			fail "$_home_index" "cannot give $_p to its account" "$_out"
-	done
-}
-
 # create_home: only root can add a folder to /home. The new home belongs to the account.
 create_home() {
 	_p=$_home_folder
@@ -103,7 +93,6 @@ create_home() {
 # home_write TEXT MODE: replaces the file in one step, and creates its folders if necessary. Root keeps the file's owner.
 # sshd ignores the keys in a folder that others can write to, so the folder of a private file loses that permission.
 home_write() {
-	if has_folders_of_root; then give_folders_to_owner; fi
 	if is_home_missing "$_home_ids" "$_home_folder" && ! create_home; then home_abort "cannot create $_home_folder: $_out"; return; fi
 
 	if [ -z "$_home_mode" ]; then

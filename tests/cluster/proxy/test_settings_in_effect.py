@@ -150,7 +150,7 @@ def test_an_agent_that_kept_an_old_proxy_is_found_and_repaired(cluster: Cluster)
     said = cluster.mesosctl("doctor", expect=ExitCode.FAILED).stdout
     assert "send the names of apps to the proxy" in " ".join(said.split())
     assert "agents have outdated proxy settings" in said
-    assert cluster.changed("proxy", "set", "--yes") == ["h1 proxy of the running agent", "h1 service mesos-agent"]
+    cluster.mesosctl("restart", "mesos-agent", "--yes")
     cluster.mesosctl("doctor")
 
 

@@ -100,15 +100,6 @@ def test_a_missing_home_is_created_for_its_account_and_removed_again(machine):
     assert (machine.home.parent.exists(), machine.manifest.read_text()) == (False, "")
 
 
-def test_folders_that_an_earlier_release_left_to_root_are_given_to_the_account(machine):
-    machine.keys.parent.mkdir(parents=True)
-    machine.manifest.parent.mkdir()
-    machine.manifest.write_text(f"created {machine.keys.parent}\ncreated {machine.home}\n")
-
-    assert [machine.run(machine.block), machine.run(machine.block)] == ["changed", "ok"]
-    assert {describe(path)[:2] for path in (machine.home, machine.keys.parent, machine.keys)} == {(UID, GID)}
-
-
 def test_an_unwritable_file_is_a_warning_or_a_failure(machine):
     machine.create(machine.home, mode=0o500)
     optional = replace(machine.block, warning_if_unwritable="no key")

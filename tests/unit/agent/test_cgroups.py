@@ -7,11 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.runtime.agent.containerizer import memory_protection
 from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import CpuIsolator, MemoryIsolator
 from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, Hierarchy, parse_hierarchies
-from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.process.control_groups import read_memory_statistics
 from mesosctl.runtime.protocol.tasks import TaskStatus
 
@@ -195,25 +193,6 @@ def test_a_kernel_that_does_not_account_for_swap_still_limits_memory(tmp_path: P
     made = groups(tmp_path, 2)
     MemoryIsolator(made, limit_swap=True).update("c", HELD)
     assert {path.name for path in made.path("c").iterdir()} == {"memory.max"}
-
-
-def test_the_memory_protection_of_an_earlier_release_is_removed_from_our_groups_only(tmp_path, monkeypatch):
-    agent, told = agent_key("/work"), []
-    ours = ["mesos", f"mesos/{agent}", f"mesos/{agent}/c", f"mesos/{agent}/c/nested-n", "mesos.slice"]
-    ours += [f"mesos.slice/{agent}-d", f"mesos.slice/{agent}-d/nested-n"]
-    foreign = ["system.slice", "mesos/other", "mesos.slice/other-c"]
-    for group in (*ours, *foreign):
-        tmp_path.joinpath(group).mkdir()
-        tmp_path.joinpath(group, "memory.low").write_text("4096\n")
-    monkeypatch.setattr(memory_protection, "find_host_hierarchies", lambda below: {"memory": Hierarchy(tmp_path, 2)})
-    monkeypatch.setattr(memory_protection, "UNITS", tmp_path)
-    monkeypatch.setattr(memory_protection, "_clear_systemd_property", told.append)
-
-    for _ in range(2):
-        memory_protection.unprotect_own_groups(str(tmp_path), "mesos", "/work")
-
-    assert [group for group in (*ours, *foreign) if int(tmp_path.joinpath(group, "memory.low").read_text())] == foreign
-    assert told == ["mesos.slice"]
 
 
 @pytest.mark.parametrize(

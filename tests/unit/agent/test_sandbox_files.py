@@ -22,7 +22,7 @@ OUTSIDE_SANDBOXES = {
     "the kernel's files": "agent/containerizer/cgroups agent/listeners agent/nested/docker_session agent/own_executors "
     "agent/real_use agent/recovery/processes docker/shell_stop process/processes process/spawn "
     "agent/containerizer/cgroup_isolators docker/cpu_weight docker/first_process process/control_groups "
-    "agent/containerizer/memory_protection agent/engine_watch agent/containerizer/open_files process/stop_order",
+    "agent/engine_watch agent/containerizer/open_files process/stop_order",
     "the agent's own files": "agent/evictions agent/image_pruning agent/journal agent/nested/checkpoint "
     "agent/private_images agent/recovery/checkpoint_reader agent/reserve agent/secret_files agent/trash "
     "agent/volume_keeper agent/local_copies agent/foreign_images agent/image_origins",

@@ -55,7 +55,6 @@ GUARDS = [
     Guard(DOCKER, "agent=mesos-agent; hold_tasks", "systemctl"),
     Guard("mesos/end_tasks", "! agent_has_work", "systemctl"),
     Guard("mesos/end_tasks", "end_agent", "systemctl"),
-    Guard("proxy/agent", "! has_other_source", "systemctl"),
     Guard("zookeeper/move", "mkdir -p a b/version-2; zk_free log a b", "find"),
     Guard("zookeeper/move", "stat() { echo $4; }; mkdir -p a b; zk_free log a b", "df"),
     Guard("", "manifest='started ours'; unservice 0 ours systemd 0", "systemctl"),

@@ -84,13 +84,12 @@ def test_the_start_scripts_have_the_port_of_each_node(tmp_path: Path) -> None:
 
 def test_a_restricted_key_is_only_for_the_start_scripts() -> None:
     files = written(replace(CLUSTER, hosts=(MASTER, AGENT), hardening=Hardening(restrict_node_key=True)))
-    assert files[ssh_client.DROP_IN] == files[ssh_client.SYSTEM_CONFIG] == files["/root/.ssh/config"] == ""
+    assert files[ssh_client.DROP_IN] == files[ssh_client.SYSTEM_CONFIG] == ""
 
 
-def test_the_block_of_an_earlier_release_goes_even_if_the_nodes_key_is_left_alone() -> None:
+def test_a_nodes_key_that_is_left_alone_is_still_used() -> None:
     cluster = replace(CLUSTER, keys=Keys(keeps_present_node_key=True))
     files = written(cluster, replace(DEBIAN, ssh=SshFacts(has_node_key=True)))
-    assert files["/root/.ssh/config"] == ""
     assert NODE_KEY in files[ssh_client.DROP_IN]
 
 
