@@ -1,8 +1,7 @@
 """Delays the switch of Mesos agents to their own credentials until playbooks have updated all masters.
 
-In clusters that an earlier release of mesosctl set up, all agents share one credential. Now each agent gets its own,
-but a master that has not been updated would reject it. A playbook may leave out some masters, so the control machine
-keeps a marker file for each master that accepts the agents' own credentials.
+`tasks/mesos/shared_login.py` describes the switch. A master that has not been updated would reject an agent's own
+credential. A playbook may leave out some masters, so the control machine keeps a marker file for each updated master.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from pathlib import Path
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, SharedLogin
-from mesosctl.tasks.earlier_releases import shared_login
+from mesosctl.tasks.mesos import shared_login
 
 
 def keep_shared_login_if_needed(cluster: Cluster, host: Host, facts: Facts) -> Cluster:

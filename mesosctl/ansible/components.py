@@ -167,8 +167,7 @@ class HostComponents:
             filter_results = self._update_filters_once(request, admission, admission.filter_update)
 
         cluster = self._prepare_cluster(admission, request.components, host)
-        # Older clusters have one credential that all agents share. An agent must keep using that credential until every
-        # master accepts the agent's own credential.
+        # An agent that uses the shared credential must keep it until every master accepts the agent's own.
         cluster = agent_logins.keep_shared_login_if_needed(cluster, host, facts)
         if "ssh_keys" in request.components:
             cluster = host_keys.fill_in_keys(cluster, self._read_unknown_host_keys(admission), self.execute)

@@ -81,8 +81,7 @@ class ServiceConfiguration:
 class LoginFacts:
     """Whether a host still depends on the shared agent credential.
 
-    In older versions of mesosctl, all agents registered with the master using one shared credential. Now each agent
-    gets its own credential.
+    `tasks/mesos/shared_login.py` describes how agents switch from it to their own credentials.
     """
 
     accepts_shared: bool = False

@@ -219,7 +219,7 @@ for _program in mesos-master mesos-agent; do
 		done
 	fi
 done
-# Which files name the principal that all agents shared, or that of a single agent.
+# Which files name the principal that all agents share, or that of a single agent.
 _from=${_conf:-$mesos_conf}
 if [ -f "$_from/credentials" ] || [ -f "$_from/credential" ]; then
 	grep -soE '"(principal|name)": "agent["@]' /dev/null "$_from/credentials" "$_from/master-logins.json" "$_from/credential" "$S"/former/files/*%credential* |

@@ -27,8 +27,6 @@ class RecordFacts:
     """How long the host's Prometheus keeps metrics, or 0."""
     passwords: str = field(default="", repr=False)
     """A master's copy of the cluster's generated secrets. The private keys are not part of it."""
-    seeds: str = field(default="", repr=False)
-    """The content of a master's `seeds.json`. Older versions of mesosctl recorded revoked credentials in that file."""
     held: InstalledCertificates = field(default_factory=InstalledCertificates)
     """The certificates and keys that are installed on the host."""
     lost_hosts: tuple[str, ...] = ()
@@ -53,7 +51,6 @@ def read(answer: PrintedValues) -> RecordFacts:
         settings=parse_applied_settings(answer.first("settings")),
         metrics_days=int(days) if (days := answer.first("metrics_days")).isdecimal() else 0,
         passwords=get_file_text("passwords").strip(),
-        seeds=get_file_text("seeds"),
         held=InstalledCertificates(
             own=service_pems, ingress=get_file_text("pem_ingress"), keystore=answer.first("keystore")
         ),

@@ -14,7 +14,6 @@ note_file() {
 }
 note_file passwords "$S/passwords.json"
 note_file lost_hosts /etc/systemd/system/mesos-lost-hosts.service
-note_file seeds "${_conf:-$mesos_conf}/seeds.json"
 for _file in certificate key; do
 	note_file pem_mesos "${_conf:-$mesos_conf}/$_file.pem"
 	note_file pem_exporter "/etc/mesos-node-exporter/$_file.pem"

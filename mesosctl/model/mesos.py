@@ -250,8 +250,7 @@ class Mesos:
 class SharedLogin:
     """The progress of the switch from one credential for all agents to a credential for each agent.
 
-    Clusters that older versions of mesosctl have set up use one shared credential. This class is not a section of the
-    inventory.
+    This class is not a section of the inventory.
     """
 
     accepted: bool | None = None

@@ -143,10 +143,8 @@ class Record:
     other_addresses: tuple[str, ...] = ()
     """Addresses that appear in the servers' configuration files, but are not the `address` of a member.
 
-    Older versions of mesosctl add hosts to a cluster without updating the record. So mesosctl normally takes an unknown
-    address in the configuration files for such an unrecorded member. The addresses in this field are exempt from that
-    rule. They are of two kinds: the IP addresses of members that the inventory lists by a name, and the addresses of
-    hosts that were listed but never reached.
+    They are of two kinds: the IP addresses of members that the inventory lists by a name, and the addresses of hosts
+    that were listed but never reached.
     """
     has_operator_keys: bool | None = None
     """Whether operator keys are installed if the inventory does not say so; see `tasks/ssh/policy.py`.

@@ -15,8 +15,8 @@ from dataclasses import replace
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.parts import key_files, secret_key_file
 from mesosctl.security import users, vault
-from mesosctl.tasks.earlier_releases import shared_login
 from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.mesos import shared_login
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 
@@ -81,8 +81,7 @@ def _keep_current_phases(cluster: Cluster, survey: SurveyedRun, components: Coll
     could no longer talk to the other hosts. `mesosctl.operations.hooks` advances to the next phases during the run.
     """
     cluster = tls.keep_current_phase(cluster, survey.all_facts)
-    # Older versions of mesosctl gave all agents one shared credential. Keep that credential valid until every agent has
-    # its own.
+    # If the agents have shared a credential so far, keep it valid until every agent has its own.
     if cluster.vault and "mesos" in components:
         cluster = shared_login.keep_shared_login_while_needed(cluster, survey.all_facts, list(survey.facts))
     return cluster

@@ -8,7 +8,7 @@ This package contains:
     the basic installation   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/ (docs/install-guide.md)
     further services         ingress/ (the load balancer), names/ (DNS names of apps), monitoring/
     further host settings    firewall/, network/, packages/, system/
-    protection of data       safety_checks/, record/, identity.py, earlier_releases/
+    protection of data       safety_checks/, record/, identity.py
     data about the services  component.py, components.py, ports.py, memory.py, status.py, sections/ (inventory keys)
     queries before an edit   installed.py
     the wording of plans     purposes.py

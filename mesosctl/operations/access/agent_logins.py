@@ -2,10 +2,6 @@
 
 Each master has a "logins" file that lists the accepted credentials. The file must be updated when an agent is added or
 removed.
-
-Older versions of mesosctl gave all agents one shared credential. A master that such a version has installed reads no
-logins file, and `shared_login.accepts_per_agent_credentials` is false for that master. At the end of an upgrade from
-such a version, the file is updated once more, so that the masters stop accepting the shared credential.
 """
 
 from __future__ import annotations
@@ -19,8 +15,7 @@ from mesosctl.resources.types import Resource
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Stage
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.earlier_releases import shared_login
-from mesosctl.tasks.mesos import logins
+from mesosctl.tasks.mesos import logins, shared_login
 
 STAGE = Stage("logins", "Logins that the masters accept", ())
 
@@ -28,7 +23,7 @@ STAGE = Stage("logins", "Logins that the masters accept", ())
 def make_logins_step(cluster: Cluster) -> Step:
     """Return a step (a unit of work on hosts) that writes the cluster's logins file to the masters.
 
-    Masters that are too old to read the file are skipped. No service is restarted.
+    Masters that are not set up to read the file are skipped. No service is restarted.
     """
 
     def resources(_: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -60,9 +60,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     mesosctl can write these files without the rest of Mesos' configuration, because a change to them restarts nothing.
     """
-    # Earlier releases of mesosctl gave all agents one shared credential. `shared_login.accepted` says whether the
-    # masters should still accept that credential. None means that each master keeps its current setting, which the host
-    # has reported in `facts`.
+    # `shared_login.accepted` says whether the masters should still accept the credential that all agents have shared.
+    # None means that each master keeps its current setting, which the host has reported in `facts`.
     should_accept_shared = cluster.shared_login.accepted
     accepts_shared = facts.mesos.logins.accepts_shared if should_accept_shared is None else should_accept_shared
     users = _merge_with_host_users(cluster, facts.mesos.users) if uses_login_files(cluster) else ()

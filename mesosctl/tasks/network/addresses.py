@@ -33,8 +33,8 @@ from mesosctl.model import Cluster, Host, Role, learned
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.common import is_in_dns
-from mesosctl.tasks.earlier_releases import named_hosts
 from mesosctl.tasks.identity import own_addresses
+from mesosctl.tasks.network import named_hosts
 
 
 def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:

@@ -17,9 +17,9 @@ from mesosctl.model import Cluster, folders
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.record import find_folder_with_id, read_cached
 from mesosctl.model.state import ClusterState, is_inventory_listed, list_folders_named, read_lines_or_empty
+from mesosctl.security import vault
 from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks import identity
-from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import recall
 from mesosctl.tasks.ssh.keys import extract_key
 
@@ -46,9 +46,27 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
     if listed_servers := set(read_lines_or_empty(state.members)):
         return set() if listed_servers & own_routes else listed_servers
 
-    certified = without_record.read_certified_servers(state) if cluster.vault else set()
+    certified = _read_certified_servers(state) if cluster.vault else set()
     own_aliases = {alias for host in cluster.hosts for alias in host.aliases}
     return set() if certified & own_aliases else certified
+
+
+def _read_certified_servers(state: ClusterState) -> set[str]:
+    """Return the addresses of the servers for which the machine that runs mesosctl has stored a certificate.
+
+    The certificates are in the vault in the local folder `state`. Raise MesosctlError if the vault cannot be read.
+    """
+    stored = vault.read(state)
+    if not stored:
+        return set()
+
+    addresses: set[str] = set()
+    for certificate in stored.hosts.values():
+        # mesosctl puts the name "localhost" only into the certificates of servers, directly after the server's address.
+        if "localhost" in certificate.names:
+            position = certificate.names.index("localhost")
+            addresses.add(certificate.names[max(position - 1, 0)])
+    return addresses
 
 
 def may_belong_to_other_cluster(cluster: Cluster) -> bool:

@@ -13,8 +13,8 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, Ssh
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.record import Author, Member, Record, RecordedChange, sort_by_address
-from mesosctl.tasks.earlier_releases.named_hosts import collect_configured_peers
 from mesosctl.tasks.identity import own_addresses
+from mesosctl.tasks.network.named_hosts import collect_configured_peers
 
 
 def plan_members(
@@ -182,12 +182,6 @@ def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, st
     pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
     pairs += find_successors(cluster, facts)
     return {member.name: host.name for member, host in pairs if not cluster.has_host(member.name)}
-
-
-def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
-    """Return the past names and addresses of the inventory's hosts. The servers may still know the hosts by those."""
-    stored_on_hosts = (own_addresses(facts[host.name]) for host in cluster.hosts if host.name in facts)
-    return set(find_new_entries(cluster, facts)).union(*stored_on_hosts)
 
 
 def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:

@@ -14,7 +14,7 @@ from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import list_some
 from mesosctl.tasks.docker import bridge, daemon_json
-from mesosctl.tasks.earlier_releases import named_hosts
+from mesosctl.tasks.network import named_hosts
 from mesosctl.tasks.network.addresses import AddressFinder, has_explicit_listen_addresses, is_address_missing
 
 HOST_ADDRESS = "host-address"

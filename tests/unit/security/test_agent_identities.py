@@ -36,7 +36,7 @@ from mesosctl.security import vault
 from mesosctl.security.vault_merge import merge_vaults
 from mesosctl.shared.logins import LoginEntry, parse_logins, verify_password
 from mesosctl.tasks.common import configuration_directory
-from mesosctl.tasks.earlier_releases import shared_login
+from mesosctl.tasks.mesos import shared_login
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import agents
 from mesosctl.tasks.ssh import keys as ssh_keys
@@ -251,27 +251,25 @@ def state(*, has_logins: bool = False, **login: bool) -> Facts:
     return replace(make_typical_facts("debian"), mesos=MesosFacts(master=master, logins=LoginFacts(**login)))
 
 
-OLD_MASTER, NEW_MASTER = state(accepts_shared=True), state(accepts_shared=True, has_logins=True)
+WITHOUT_LOGINS, WITH_LOGINS = state(accepts_shared=True), state(accepts_shared=True, has_logins=True)
 SHARING, OWN = state(uses_shared=True), state(uses_own=True)
 
 
 @pytest.mark.parametrize(
     ("facts", "updated", "principal", "is_accepted"),
     [
-        pytest.param({"m1": OLD_MASTER, "a1": SHARING}, ["a1"], "agent", True, id="canary"),
-        pytest.param({"m1": OLD_MASTER, "a1": state()}, ["a1"], "agent", True, id="new agent of old masters"),
         pytest.param({"a1": SHARING}, ["a1"], "agent", True, id="master down"),
-        pytest.param({"m1": OLD_MASTER, "a1": SHARING, "a2": SHARING}, [*HOSTS], "agent@a1", True, id="all hosts"),
-        pytest.param({"m1": NEW_MASTER, "a1": SHARING}, ["a1"], "agent@a1", True, id="masters first"),
-        pytest.param({"m1": NEW_MASTER, "a1": OWN}, ["m1", "a1"], "agent@a1", True, id="agent down"),
+        pytest.param({"m1": WITHOUT_LOGINS, "a1": SHARING, "a2": SHARING}, [*HOSTS], "agent@a1", True, id="all hosts"),
+        pytest.param({"m1": WITH_LOGINS, "a1": SHARING}, ["a1"], "agent@a1", True, id="masters first"),
+        pytest.param({"m1": WITH_LOGINS, "a1": OWN}, ["m1", "a1"], "agent@a1", True, id="agent down"),
         pytest.param(
-            {"m1": NEW_MASTER, "a1": OWN, "a2": state(uses_own=True, rollback_needs_shared=True)},
+            {"m1": WITH_LOGINS, "a1": OWN, "a2": state(uses_own=True, rollback_needs_shared=True)},
             [*HOSTS],
             "agent@a1",
             True,
             id="rollback possible",
         ),
-        pytest.param({"m1": NEW_MASTER, "a1": OWN, "a2": OWN}, [*HOSTS], "agent@a1", False, id="finalized"),
+        pytest.param({"m1": WITH_LOGINS, "a1": OWN, "a2": OWN}, [*HOSTS], "agent@a1", False, id="finalized"),
         pytest.param({"m1": state(), "a1": state()}, ["m1", "a1"], "agent@a1", False, id="new cluster"),
     ],
 )
@@ -283,7 +281,7 @@ def test_masters_accept_whatever_an_agent_uses_or_may_use(declare, facts, update
 
 def test_under_ansible_an_agent_keeps_the_shared_credential_until_the_masters_are_updated(declare):
     cluster, principals = declare(), []
-    for master in (OLD_MASTER, NEW_MASTER):
+    for master in (WITHOUT_LOGINS, WITH_LOGINS):
         ansible_logins.mark_master_updated(cluster, cluster.host("m1"), master)
         principals.append(
             credential(ansible_logins.keep_shared_login_if_needed(cluster, cluster.host("a1"), SHARING), "a1")[0]

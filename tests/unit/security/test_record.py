@@ -7,12 +7,10 @@ from dataclasses import replace
 import pytest
 
 from mesosctl.facts import make_typical_facts
-from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.record import RecordFacts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model.record import Record, format_record, parse_record
-from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import members, revision
 
 PLACE = {"entry": "a3", "ip": "192.0.2.23", "kind": "found", "further_ips": [], "agent_listens_on_all": False}
@@ -98,20 +96,3 @@ def test_a_deleted_host_is_listed_again_with_its_settings(text, tmp_path):
     relisted = edit.with_member(path, deleted, before[-1])
     assert declared(relisted) == before
     assert declared(edit.without_host(path, "a2", relisted)) == before[:-1]
-
-
-def test_an_earlier_release_adds_revocations_and_takes_none_back():
-    merged = without_record.add_server_revocations(
-        RECORD, [server(seeds='{"revoked": [["a1", ["aa"], 0]]}'), server(seeds="{")]
-    )
-    assert [gone.host for gone in merged.revoked] == ["a2", "a1"]
-    assert (merged.members, merged.issued) == ((), ())
-
-
-def test_a_master_that_only_the_configuration_names_is_a_member():
-    def master(*addresses):
-        return replace(server(), mesos=MesosFacts(installed=frozenset({"mesos-master"}), masters=addresses))
-
-    masters = [master("192.0.2.11", "192.0.2.12"), master("192.0.2.11", "192.0.2.12", "192.0.2.13")]
-    merged = without_record.add_configured_members(Record(id="3f9c", name="shop"), masters, ["192.0.2.11"])
-    assert merged.roles == {"192.0.2.12": ("master",)}

@@ -1,10 +1,9 @@
 """Migrates a running cluster from one credential that all agents share to a credential for each agent.
 
-An agent authenticates to the masters with a credential, which the code also calls a "login". Earlier releases of
-mesosctl gave all agents the same credential, with the principal `agent`. An agent can switch to its own credential only
-once all masters accept per-agent credentials. An operator may upgrade an agent ahead of the masters, to try out the new
-release. That agent keeps the shared credential. The masters accept the shared credential for as long as any agent uses
-it, or would use it again after a rollback.
+An agent authenticates to the masters with a credential, which the code also calls a "login". All agents share the
+principal `agent` as long as the inventory decides who may register (see `logins.agents_have_own_credentials`). When the
+inventory stops doing so, an agent can switch to its own credential only once all masters know that credential. The
+masters accept the shared credential for as long as any agent uses it, or would use it again after a rollback.
 """
 
 from __future__ import annotations
@@ -51,29 +50,16 @@ def refuse_shared_login(cluster: Cluster) -> Cluster:
 
 
 def accepts_per_agent_credentials(facts: Facts) -> bool:
-    """Return whether the host's master accepts a credential for each agent, which requires its flag `--logins`."""
+    """Return whether the host's master is set up with the file that has the credential of each agent."""
     return bool(facts.mesos.master and "logins" in facts.mesos.master.flags)
 
 
 def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
     """Return the names of the agents that must keep the shared credential for now.
 
-    Agents have to wait if the current command skips a master, and that master may not accept per-agent credentials yet.
+    Agents have to wait if a master could not be reached, because that master will not learn their own credentials.
     """
-    skipped_masters = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
-    states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}
-
-    old_master_remains = any(
-        master and master.mesos.logins.accepts_shared and not accepts_per_agent_credentials(master)
-        for master in skipped_masters
-    )
-    # A master is known to accept only the shared credential. So every agent needs that credential, even a new agent
-    # that has no credential yet. Only the agents that have already switched are left alone.
-    if old_master_remains:
-        return frozenset(name for name, state in states.items() if not state.uses_own)
-
-    # `None` stands for a skipped master that could not be reached. That master may still run an old release, so the
-    # agents that use the shared credential keep it.
-    if None in skipped_masters:
-        return frozenset(name for name, state in states.items() if state.uses_shared)
-    return frozenset()
+    if all(host.name in facts or host.name in updated for host in cluster.with_role(Role.MASTER)):
+        return frozenset()
+    agents = (host.name for host in cluster.with_role(Role.AGENT) if host.name in facts)
+    return frozenset(name for name in agents if facts[name].mesos.logins.uses_shared)
