@@ -25,7 +25,7 @@ WAIT_ADVICE = "wait until that program has finished: ending it could leave the h
 class Holder:
     """The run that holds a host's lock.
 
-    If an older version of mesosctl took the lock, `control_pid`, `since`, `action` and `step` are empty.
+    If the lock's file has only its first line, `control_pid`, `since`, `action` and `step` are empty.
     """
 
     run: str

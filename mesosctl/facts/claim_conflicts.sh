@@ -25,8 +25,8 @@ inspect_file() {
 	fi
 }
 
-# is_configured PATTERN: whether a file that mesosctl wrote has it. Earlier releases kept no other record of the
-# directories that they did not create.
+# is_configured PATTERN: whether a file that mesosctl wrote has it. The manifest may have no other record of a
+# directory that mesosctl did not create.
 is_configured() {
 	printf '%s\n' "$manifest" | sed -n -e 's/^created //p' -e 's/^original //p' | tr '\n' '\0' |
 		xargs -0 -r grep -lsE -d skip -e "$1" | grep -q .

@@ -138,7 +138,7 @@ class MesosFacts:
     recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
     """By task id, the number of seconds for which the task survives while its agent is down.
 
-    Only the bundled runtime records this time, since mesosctl 0.6.
+    Only the bundled runtime records this time.
     """
     frameworks: Mapping[str, str] = field(default_factory=dict)
     """By framework id, the names of the frameworks on the agent. Only for the bundled runtime."""

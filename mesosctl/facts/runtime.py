@@ -21,11 +21,11 @@ class InstalledRuntime:
     """The build that a symlink such as /opt/mesos/current points to."""
 
     name: str
-    """The name of its folder, such as `0.9.0-1f0c33e9`."""
+    """The name of its folder, such as `0.13.0-1f0c33e9`."""
     sha256: str
     """The checksum of its archive, or "" if the marker is lost."""
     sources: str
-    """See `Bundle.sources`. Releases up to 0.8.0 do not record it."""
+    """See `Bundle.sources`."""
     libraries: Libraries
     missing_file: str
     """The path of the first file that it lacks, or "" if it is complete."""

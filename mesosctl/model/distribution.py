@@ -182,7 +182,7 @@ class Bundle:
 
     @property
     def name(self) -> str:
-        """The name of the release on hosts, such as `0.2.0-1f0c33e9`.
+        """The name of the release on hosts, such as `0.13.0-1f0c33e9`.
 
         The name includes the checksum, so that two builds of the same version have different names.
         """

@@ -149,7 +149,7 @@ class Record:
     has_operator_keys: bool | None = None
     """Whether operator keys are installed if the inventory does not say so; see `tasks/ssh/policy.py`.
 
-    None means that no choice was recorded, or that an earlier release has dropped it.
+    None means that no choice was recorded.
     """
     marathon_uses_gpus: bool | None = None
     """Whether Marathon asks for agents with GPUs, or None if that is undecided; see `tasks/marathon/gpus.py`."""
@@ -229,7 +229,7 @@ def format_record(record: Record) -> str:
     import msgspec
 
     fields = msgspec.to_builtins(record, order="deterministic")
-    # A record without these choices keeps the text that earlier releases write.
+    # A choice that has not been made is left out.
     for choice in ("has_operator_keys", "marathon_uses_gpus"):
         if fields[choice] is None:
             del fields[choice]

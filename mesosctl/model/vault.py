@@ -140,9 +140,7 @@ class Generation:
     def seed(self) -> str:
         """The secret from which the passwords of agents and Prometheus are derived. It is never sent to an agent.
 
-        Deriving the passwords has two advantages over storing them. Every operator's machine computes the same
-        passwords. And an earlier release of mesosctl cannot lose them: such a release would drop the unknown passwords
-        whenever it rewrites the vault's file.
+        Because the passwords are derived, every operator's machine computes the same ones.
         """
         # Without a stored seed, use the CA's private key. If that key is lost too, use Marathon's password.
         return self.passwords.get(SEED) or _derive_secret(self.authority.key or self.passwords[MARATHON], SEED)

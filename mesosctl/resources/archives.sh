@@ -18,7 +18,7 @@ archive() {
 	install_archive "$@"
 }
 
-# is_emptied FOLDER: whether a power cut has taken the content of what was unpacked. Up to 0.5, only the marker was synced.
+# is_emptied FOLDER: whether a power cut has taken the content of what was unpacked.
 # The fingerprint is written after all other files, so it is among those that are lost. facts/runtime.sh asks the same.
 is_emptied() { [ -f "$1/.mesosctl-files" ] && ! read -r _unpacked <"$1/.mesosctl-files"; }
 

@@ -21,7 +21,7 @@ needs_diversion() {
 }
 
 # divert_conffile INDEX PATH PACKAGE: before the file is written. Sets the repair that `say_unchanged` reports for a file
-# that releases up to 0.7 have created without a diversion.
+# that exists without its diversion.
 divert_conffile() {
 	needs_diversion "$2" || return 0
 	repaired=$1 repair="let dpkg install $3 without asking about this file"

@@ -1,6 +1,6 @@
 # The host's lock, and the end of a program whose connection is gone. A part of the prelude: see prelude.sh.
 #
-# L has two lines. Earlier releases read and write only the first:
+# L has two lines:
 #
 #     RUN MACHINE EXPIRY PID OWNER    PID is the run's latest program on this host
 #     SINCE BORN CLIENT ACTION           BORN is the start time of PID, CLIENT the process on the control machine

@@ -191,7 +191,7 @@ def _require_level_enforcement(cluster: Cluster) -> None:
 
 
 def _require_logins_support(context: ClusterReader) -> None:
-    """Raise RefusedError unless the installed masters, agents and Marathon are new enough to read a logins file.
+    """Raise RefusedError unless the installed masters, agents and Marathon are set up with a logins file.
 
     Also raises RefusedError if nothing is installed yet.
     """
@@ -204,12 +204,12 @@ def _require_logins_support(context: ClusterReader) -> None:
     if not any(programs.values()):
         raise RefusedError(f"{context.cluster.name} is not installed yet", fix="run: mesosctl bootstrap")
 
-    outdated: list[str] = []
+    without_logins: list[str] = []
     for name, host_programs in programs.items():
         if any("logins" not in program.flags for program in host_programs):
-            outdated.append(name)
-    if outdated:
-        raise RefusedError(f"the version on {host_list(outdated, 60)} has no users", fix="run: mesosctl upgrade")
+            without_logins.append(name)
+    if without_logins:
+        raise RefusedError(f"{host_list(without_logins, 60)} cannot accept users yet", fix="run: mesosctl bootstrap")
 
 
 def _find_root_only_agents(cluster: Cluster) -> Iterable[str]:

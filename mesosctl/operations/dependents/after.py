@@ -33,10 +33,7 @@ from mesosctl.transport import TransportError
 SETTLE_SECONDS = 180.0
 """How long apps may take to work again: a leader may have to be elected, and tasks replaced."""
 REPORT_SECONDS = 20.0
-"""How long the ingress may take to tell Marathon's new leader which URLs it serves.
-
-The ingress of an older mesosctl release never sends this report, so a missing report is not an error.
-"""
+"""How long the ingress may take to tell Marathon's new leader which URLs it serves. A missing report is no error."""
 QUIET_SECONDS = 5.0
 """How long to wait before printing which apps are being waited for."""
 POLL_SECONDS = 0.5

@@ -125,7 +125,7 @@ def uses_names(dependent: Dependent) -> bool:
 def has_urls(dependent: Dependent) -> bool:
     """Whether the dependent uses the ingress.
 
-    The labels are checked too, because the Marathon that mesosctl shipped before mesosctl 0.4 does not report URLs.
+    The labels are checked too, because Apache's Marathon does not report URLs.
     """
     return bool(dependent.urls) or dependent.uses().has_ingress_labels()
 

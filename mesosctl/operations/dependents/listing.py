@@ -164,7 +164,7 @@ def _parse_listing(answer: PrintedValues) -> Listing | None:
     apps, pods = unpack_ok_response(answer.first("apps")), unpack_ok_response(answer.first("pods"))
     if not (isinstance(apps, dict) and isinstance(apps.get("apps"), list) and isinstance(pods, list)):
         return None
-    # The jobs may be missing, because the Marathon of older mesosctl releases does not support them.
+    # The jobs may be missing, because Apache's Marathon does not support them.
     jobs = unpack_ok_response(answer.first("jobs"))
     return Listing(
         apps=[app for app in apps["apps"] if not is_probe_app(app)],

@@ -1,8 +1,7 @@
 """Stores the local copy of the keys that Marathon uses to encrypt the secrets of apps.
 
 The copy is a separate file in the cluster's state folder, on the machine where mesosctl runs. The cluster's other
-secrets are in `secrets.json` in the same folder. The keys are not stored there, because older mesosctl releases drop
-unknown fields when they rewrite that file.
+secrets are in `secrets.json` in the same folder.
 """
 
 from __future__ import annotations

@@ -213,9 +213,8 @@ def end_former_marathons(context: ClusterWriter, framework_ids: Sequence[str]) -
 def await_release(context: ClusterWriter, losses: Losses) -> None:
     """Wait until Marathon has released the lost volumes, so that this happens while the operator watches.
 
-    Marathon can release a volume only when the master offers that volume. Apache's Marathon, and the Marathon of
-    mesosctl 0.2, ask for no offers while they are idle, but get all offers after a restart. So if volumes remain,
-    Marathon is restarted.
+    Marathon can release a volume only when the master offers that volume. Apache's Marathon asks for no offers
+    while it is idle, but gets all offers after a restart. So if volumes remain, Marathon is restarted.
 
     A warning lists each volume that still remains afterwards. Volumes on drained agents are never offered, so they get
     the warning without a wait.

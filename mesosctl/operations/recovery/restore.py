@@ -416,7 +416,7 @@ class Restore(Operation[RestorePlan, Restored]):
     def _check_can_fill(self, context: ClusterReader) -> None:
         """Refuse the restore if `replaced` names an app without saved volumes, or if Marathon cannot hold instances.
 
-        The Marathon of an older mesosctl would ignore the holds, and start the apps on empty volumes.
+        Apache's Marathon would ignore the holds, and start the apps on empty volumes.
         """
         require_matches(
             [volume.app for volume in self.saved.volumes] if self.saved else [], self.replaced, "the backup"

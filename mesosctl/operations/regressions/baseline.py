@@ -79,7 +79,7 @@ class Baseline(msgspec.Struct, kw_only=True):
     keepers: set[str] = set()
     """The servers that have been given a copy."""
     has_failed: bool = True
-    """Whether the last check found a fault. If not, the change is merely unchecked. Release 0.10 does not store it."""
+    """Whether the last check found a fault. If not, the change is merely unchecked."""
     abilities: set[Ability] = set()
     apps: dict[str, WorkingApp] = {}
     urls: set[UrlRequest] = set()

@@ -2,11 +2,9 @@
 # Requests URLs from this host's ingress; see urls.py. The head sets address, url_host (the address as in a URL), folder
 # (the ingress's settings), run_dir, and seconds (for an answer).
 
-# Wait until the ingress has applied its newest files. Up to 0.10, it only shows that by rewriting HAProxy's file.
-_marker=$run_dir/applied
-[ -e "$_marker" ] || _marker=$run_dir/haproxy.cfg
+# Wait until the ingress has applied its newest files.
 for _ in $(seq 200); do
-	find "$folder" -cnewer "$_marker" -newerct '20 seconds ago' 2>/dev/null | grep -q . || break
+	find "$folder" -cnewer "$run_dir/applied" -newerct '20 seconds ago' 2>/dev/null | grep -q . || break
 	sleep 0.1
 done
 

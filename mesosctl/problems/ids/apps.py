@@ -106,8 +106,7 @@ IDS = (
         meaning="`mesosctl volume restore` has left data for this app or pod on one agent, but the definition may not "
         "use them. It would then start with an empty volume.",
         advice="Make sure that its `constraints` allow that agent, and give the volume the name that the message "
-        "shows. The original Marathon, and the bundled one before 0.6, also need a constraint on `hostname` until the "
-        "app has started.",
+        "shows. The original Marathon also needs a constraint on `hostname` until the app has started.",
     ),
     declare(
         IdKind.CAUSE,

@@ -28,7 +28,7 @@ unpack_beside() {
 			chown -R "$_archive_owner" "$_archive_new" && chmod 0755 "$_archive_new"
 	} 2>&1) || fail "$1" "cannot unpack" "$_out"
 
-	# A second line names the list of contents, so that lacks_file notices its loss. Earlier releases read only the first line.
+	# A second line names the list of contents, so that lacks_file notices its loss.
 	_archive_marker=$_archive_sum
 	[ ! -f "$_archive_new/.mesosctl-contents" ] || _archive_marker=$_archive_sum$nl.mesosctl-contents
 	fingerprint "$_archive_new" >"$_archive_new/.mesosctl-files" &&

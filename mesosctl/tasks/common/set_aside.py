@@ -26,7 +26,7 @@ _MAX_SHOWN_ID_LENGTH = 80
 def parse_items(word: str) -> tuple[SetAside, ...]:
     """Return the items in a server's response, which `local_http.pack_output` has packed into one word.
 
-    The result is empty if the server runs a release of mesosctl that is too old to report such items.
+    The result is empty if the server does not report such items.
     """
     try:
         return msgspec.convert(unpack_json_object(word), SetAsideItems).set_aside

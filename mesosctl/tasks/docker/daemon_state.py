@@ -1,13 +1,11 @@
 """Reads which settings of daemon.json are mesosctl's, from these records in the host's state folder:
 
-    docker-settings           the keys of `docker.settings`, each with its value and the value that it has replaced
-    docker-settings.created   exists if mesosctl has created daemon.json
-    docker-settings.pending   exists until Docker has accepted a change; it has what is needed to take that change back
-    docker-settings.untested  exists until a newly installed engine has started a container with the settings
-    docker-mirrors            the registry mirrors that mesosctl has added to the site's
-    docker-live-restore       `on` if mesosctl has added live-restore, `declared` if only `docker.settings` has
-
-Releases up to 0.8 read and write the last two as well.
+docker-settings           the keys of `docker.settings`, each with its value and the value that it has replaced
+docker-settings.created   exists if mesosctl has created daemon.json
+docker-settings.pending   exists until Docker has accepted a change; it has what is needed to take that change back
+docker-settings.untested  exists until a newly installed engine has started a container with the settings
+docker-mirrors            the registry mirrors that mesosctl has added to the site's
+docker-live-restore       `on` if mesosctl has added live-restore, `declared` if only `docker.settings` has
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ def choose_store(engine: DockerFacts, site_settings: Settings, declared: Setting
 def keep_store(engine: DockerFacts, declared: Settings, site_settings: Settings, present: Settings) -> Settings:
     """Return `docker.settings` such that its `features` do not drop the classic store from the `present` settings."""
     is_chosen, is_present = (get_store_switch(each.get(FEATURES)) is False for each in (site_settings, present))
-    # 0.9.0 drops the line from the file of an empty engine, which still finds its classic store.
+    # An engine that has lost the line still finds its classic store.
     is_in_use = DATA_ROOT in declared and engine.info and not reports_containerd_store(engine.info)
     if is_chosen and (is_present or is_in_use) and isinstance(declared.get(FEATURES), dict):
         return declared | {FEATURES: CLASSIC_STORE | declared[FEATURES]}

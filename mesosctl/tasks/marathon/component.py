@@ -67,7 +67,7 @@ class MarathonState:
     held_apps: tuple[HeldApp, ...] | None = None
     """Apps and pods that Marathon has kept stopped ever since a backup was restored.
 
-    The field is None if the Marathon does not report such apps, as in mesosctl before 0.7.
+    The field is None if the Marathon does not report such apps.
     """
     blocked_jobs: tuple[BlockedJob, ...] = ()
     """Jobs that miss their runs because of an unreachable agent."""

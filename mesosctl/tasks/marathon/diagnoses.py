@@ -26,8 +26,7 @@ def read_diagnoses(packed_response: str) -> tuple[Diagnosis, ...]:
 def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
     """Return the apps that Marathon has kept stopped ever since a backup was restored.
 
-    Return None if the response has no valid field `heldApps`. The Marathon of mesosctl before 0.7 does not send that
-    field.
+    Return None if the response has no valid field `heldApps`.
     """
     try:
         return msgspec.convert(unpack_json_object(packed_response).get("heldApps"), tuple[HeldApp, ...])

@@ -95,7 +95,7 @@ def _decide(cluster: DeclaredCluster, record: Record | None, facts: Mapping[str,
     if not gpu_agents:
         return None
 
-    # An earlier release drops the choice when it rewrites the record, but Marathon's flags still show it.
+    # The record has no choice, but Marathon's flags may show one.
     for host in facts.values():
         if host.mesos.marathon and FEATURE in host.mesos.marathon.flags.get("enable_features", ""):
             return True

@@ -33,7 +33,7 @@ def build_stamp_file(cluster: Cluster, host: Host, facts: Facts) -> Resource:
 
 
 def is_installed(cluster: Cluster, facts: Facts) -> bool:
-    """Return whether the host's Marathon is already set up with this keystore. Releases up to 0.9.0 wrote no stamp."""
+    """Return whether the host's Marathon is already set up with this keystore. Without a stamp, its path decides."""
     flags = facts.mesos.marathon.flags if facts.mesos.marathon else {}
     has_same_path = flags.get("ssl_keystore_path") == cluster.own_keystore
     return has_same_path and facts.tls.keystore_stamp in ("", _compute_stamp(cluster, facts))

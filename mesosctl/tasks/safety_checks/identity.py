@@ -110,7 +110,7 @@ def _list_configured_servers(facts: Facts) -> set[str]:
     """Return the addresses of the servers that a host works with.
 
     The addresses come from both the host's identity file and its services' configuration. The file alone may be out of
-    date, because an earlier release of mesosctl changes the configuration without updating the file.
+    date.
     """
     mesos, identity_file = facts.mesos, facts.identity.record
     addresses = set(identity_file.servers if identity_file else ())

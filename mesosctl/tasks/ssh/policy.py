@@ -8,8 +8,7 @@ keep working after that. So the first of these rules that applies decides:
 3. A new cluster gets no operator keys if the login to any host was one of `SITE_LOGINS`.
 4. Any other cluster has operator keys.
 
-The choice is recorded twice: in the cluster record, and in each host's identity file. mesosctl 0.6.0 ignores both
-entries. It drops the first when it rewrites the record, but keeps the identity files unless the servers change.
+The choice is recorded twice: in the cluster record, and in each host's identity file.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ def assert_needs_password(host: Host, cluster: Cluster, node: Node, role: Role) 
 
     # The service has refused a request without a password, so it is now safe to try routes that would change something.
     table = get(host, cluster, node, role, "/system/routes")
-    if table.status == 404:  # Apache Mesos and earlier releases of mesosctl do not list their routes
+    if table.status == 404:  # Apache Mesos does not list its routes
         return
     assert table.status == 200, f"{role} answers /system/routes with {table.status}"
 

@@ -103,7 +103,7 @@ def test_a_refusal_or_a_dry_run_changes_nothing(mesosctl, hosts, line, code):
 
 def test_users_are_refused_where_nothing_enforces_them(mesosctl, hosts):
     hosts["a1"].facts = replace(hosts["a1"].facts, mesos=MesosFacts(agent=ServiceConfiguration()))
-    assert "upgrade" in mesosctl("user add ann --level read", 4)["error"]["fix"]
+    assert "bootstrap" in mesosctl("user add ann --level read", 4)["error"]["fix"]
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "distribution: clusterd\n")
     assert "bundled runtime" in mesosctl("user add ann --level read", 4)["error"]["message"]
 
