@@ -38,7 +38,7 @@ def describe_edits_for_rollback(cluster: Cluster) -> Iterator[str]:
         values.insert(0, ("defaults", str(edition)))
 
     if deleted:
-        yield f"For mesosctl 0.12.0, delete these keys from the inventory: {', '.join(deleted)}"
+        yield f"To keep this inventory for mesosctl 0.12.0, delete these keys: {', '.join(deleted)}"
     if values:
-        yield "For mesosctl 0.12.0, the inventory needs these lines:\n"
+        yield "To keep this inventory for mesosctl 0.12.0, set these keys:\n"
         yield from old_defaults.format_lines(values)

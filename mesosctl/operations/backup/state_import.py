@@ -17,6 +17,7 @@ from mesosctl.inventory.load import read
 from mesosctl.inventory.old_inventories import with_old_values
 from mesosctl.model.old_defaults import identify_edition
 from mesosctl.model.origins import EDITION
+from mesosctl.model.record import parse_record
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import control_machine
 from mesosctl.operations.backup.contents import Contents
@@ -106,9 +107,7 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
         if not cluster:
             return False
 
-        edition = cluster.origins.edition
-        if not cluster.defaults and _predates_record(self.contents):
-            edition = identify_edition(cluster, 1)
+        edition = cluster.defaults or identify_edition(cluster, _read_recorded_edition(self.contents))
         if edition < EDITION:
             with suppress(RefusedError):
                 edit.write(self.inventory, with_old_values(cluster, edition))
@@ -120,8 +119,12 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
         control_machine.apply([], self.contents, self.inventory)
 
 
-def _predates_record(contents: Contents) -> bool:
-    """Return whether an export is that of a cluster whose release neither kept a record nor stored what it learned."""
+def _read_recorded_edition(contents: Contents) -> int:
+    """Return the edition in the export's copy of the cluster record."""
     layout = ClusterState(Path())
+    if layout.record.name in contents.state and (record := parse_record(contents.state[layout.record.name].content)):
+        return record.edition
+
+    # The first releases kept no record, and did not store what they had learned from the hosts.
     was_set_up = contents.data is not None or layout.secrets.name in contents.state
-    return was_set_up and contents.state.keys().isdisjoint((layout.record.name, layout.learned.name))
+    return 1 if was_set_up and layout.learned.name not in contents.state else EDITION

@@ -41,11 +41,14 @@ def refresh_from_servers(cluster: Cluster, facts: Mapping[str, Facts], has_syste
 
     Changes that the present run is only planning to make are not stored.
     """
-    if not recall.list_server_records(cluster, facts):
-        return
-
     state = ClusterState(cluster.state_dir)
     copies = recall.list_known_records(cluster, facts)
+    if not recall.list_server_records(cluster, facts):
+        # Hosts that start afresh get today's defaults, and the inventory is read with the cached edition.
+        if copies and cluster.record and copies[0].edition != cluster.record.edition:
+            store_record(cluster, replace(copies[0], edition=cluster.record.edition), has_system_route)
+        return
+
     # Two copies of the record have diverged if each has a change that the other lacks. The cached copy is then kept as
     # it is, because it may be the only evidence of the conflict.
     if not find_diverged_copies(copies):

@@ -26,12 +26,10 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     is_stored = bool(cluster.record and cluster.record.revision)
 
     if is_stored and cluster.origins.edition < EDITION <= recorded:
-        yield Problem(
-            OLD_DEFAULTS,
-            (),
-            "the cluster has today's defaults, but the inventory would give it those of an earlier release",
-            f"update your checkout of the inventory, or set `{_CONSENT}`",
-        )
+        # Without the key, the old edition came from this machine's copy of the record, which is up to date by now.
+        fix = f"update your checkout of the inventory, or set `{_CONSENT}`" if cluster.defaults else "run this again"
+        what = "the cluster has today's defaults, but the inventory was read with those of an earlier release"
+        yield Problem(OLD_DEFAULTS, (), what, fix)
     elif edition < EDITION:
         yield _describe_choice(
             cluster,

@@ -1,4 +1,4 @@
-"""A cluster of 0.5.0 gets edition 3, and its databases then outlast a restart of Docker and a reboot.
+"""Databases outlast a restart of Docker and a reboot.
 
 The tests follow each other on one host. `pytest -s` shows the figures.
 """
@@ -6,23 +6,16 @@ The tests follow each other on one host. `pytest -s` shows the figures.
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
-from contextlib import ExitStack
 
 import pytest
 
-from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.lab.load import NGINX, load
 from mesosctl.tasks.docker.live_restore import DROP_IN, SHUTDOWN_SCRIPT
-from mesosctl.tasks.record.revision import RECORD
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import released
-from tests.cluster.shop import load_image
+from tests.cluster.written_databases import assert_nothing_is_lost, running_databases
 from tests.conftest import temporary_lab
 from tests.helpers.waiting import eventually
-from tests.machines.databases import Postgres, Redis
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
@@ -38,58 +31,26 @@ OTHER = (
 
 @pytest.fixture(scope="module")
 def cluster(state_home, tmp_path_factory):
-    with temporary_lab("editions", 1, ImageKind.BAKED) as lab:
-        cluster = Cluster(lab, tmp_path_factory.mktemp("editions") / "inventory.yaml")
+    with temporary_lab("outlast", 1, ImageKind.BAKED) as lab:
+        cluster = Cluster(lab, tmp_path_factory.mktemp("outlast") / "inventory.yaml")
         listed = f"[h1={lab.host('h1').address}]"
         cluster.inventory.write_text(
             f"name: {lab.name}\nmasters: {listed}\nagents: {listed}\nsecure: false\nssh: {{key: {lab.key}}}\n"
         )
         cluster.sh("h1", f"mkdir -p /etc/docker && printf %s '{OPERATORS_SETTINGS}' >{DAEMON_JSON}")
+        cluster.mesosctl("hosts", "trust", "--yes")
+        cluster.mesosctl("bootstrap", "--yes")
+        cluster.mesosctl("start-cluster")
         yield cluster
 
 
 @pytest.fixture(scope="module")
-def previous(cluster, tmp_path_factory):
-    previous = released(cluster, "0.5.0", tmp_path_factory.mktemp("release"))
-    previous.mesosctl("hosts", "trust", "--yes")
-    previous.mesosctl("bootstrap", "--yes")
-    previous.mesosctl("start-cluster")
-    return previous
-
-
-@pytest.fixture(scope="module")
-def databases(cluster, previous):
+def databases(cluster):
     """They are written to until the last test has ended."""
-    databases = [kind(cluster.lab.host("h1")) for kind in (Redis, Postgres)]
     load(cluster.lab, NGINX)
     cluster.sh("h1", OTHER)
-
-    apps = [{"id": "/command", "cmd": "sleep 99999", "cpus": 0.1, "mem": 32}]
-    for database in databases:
-        load_image(cluster.lab, database.NAME, database.RECIPE)
-        apps.append(database.app())
-    definitions = cluster.inventory.with_name("apps.json")
-    definitions.write_text(json.dumps(apps))
-    previous.mesosctl("app", "apply", str(definitions))
-
-    with ExitStack() as stack:
-        for database in databases:
-            stack.enter_context(database.written_to())
-        take_more_writes(databases)
+    with running_databases(cluster) as databases:
         yield databases
-
-
-def take_more_writes(databases):
-    goals = {database: len(database.acknowledged) + 10 for database in databases}
-    eventually(lambda: all(len(database.acknowledged) >= goal for database, goal in goals.items()), 240)
-
-
-def assert_nothing_is_lost(databases, event):
-    take_more_writes(databases)
-    for database in databases:
-        lost = database.lost()
-        print(f"{event}: {database.NAME} lost {len(lost)} of {len(database.acknowledged)} writes")
-        assert not lost
 
 
 def processes(cluster):
@@ -108,43 +69,16 @@ def has_live_restore(cluster):
     return cluster.sh("h1", "docker info --format '{{.LiveRestoreEnabled}}'") == "true\n"
 
 
-def test_an_existing_cluster_changes_its_edition_after_the_upgrade_and_restarts_no_task(cluster, previous, databases):
-    without_line = cluster.inventory.read_text()
-    with_line = f"{without_line}defaults: 3\n"
-    # The edition alone would leave the operator's daemon.json as it is.
-    stated = "docker: {live_restore: true}\n"
-    running, tasks, engine = processes(cluster), task_ids(previous), cluster.sh("h1", "pidof dockerd")
-
-    cluster.inventory.write_text(with_line)
-    assert "edition 3" in cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED).stderr
-    cluster.inventory.write_text(without_line)
-    cluster.mesosctl("upgrade", "--yes")
-    assert cluster.inventory.read_text() == without_line
-
-    cluster.inventory.write_text(with_line)
-    assert "edition-rollback" in cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
-    assert not has_live_restore(cluster)
-    cluster.mesosctl("upgrade", "--finalize", "--yes")
-    cluster.mesosctl("bootstrap", "--yes")
+def test_the_operators_file_gets_live_restore_only_on_request_and_no_task_restarts(cluster, databases):
+    running, tasks, engine = processes(cluster), task_ids(cluster), cluster.sh("h1", "pidof dockerd")
     assert cluster.sh("h1", f"cat {DAEMON_JSON}") == OPERATORS_SETTINGS
-    cluster.inventory.write_text(with_line + stated)
+
+    cluster.edit(lambda document: document.update(docker={"live_restore": True}))
     cluster.mesosctl("bootstrap", "--yes")
 
     assert has_live_restore(cluster)
     assert (processes(cluster), task_ids(cluster), cluster.sh("h1", "pidof dockerd")) == (running, tasks, engine)
-    assert_nothing_is_lost(databases, "edition 3")
-
-    cluster.inventory.write_text(without_line)
-    cluster.mesosctl("plan")
-
-
-def test_the_previous_release_reads_the_record(cluster, previous):
-    record = cluster.sh("h1", f"cat {RECORD}")
-    assert json.loads(record)["edition"] == 3
-
-    program = "import sys; from mesosctl.model.record import parse_record; print(parse_record(sys.argv[1]).name)"
-    name = subprocess.check_output([sys.executable, "-c", program, record], cwd=previous.code, text=True)
-    assert name.strip() == cluster.lab.name
+    assert_nothing_is_lost(databases, "live-restore")
 
 
 def test_a_restart_of_docker_ends_no_container(cluster, databases):

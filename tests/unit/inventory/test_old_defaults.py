@@ -1,0 +1,281 @@
+"""A cluster with the defaults of an earlier release changes only when its operator has chosen."""
+
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from mesosctl.facts.mesos import ServiceConfiguration
+from mesosctl.inventory.defaults import DEFAULTS
+from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.old_inventories import describe_edits_for_rollback
+from mesosctl.inventory.resolve import resolve_cluster
+from mesosctl.model import DeclaredCluster, old_defaults
+from mesosctl.model.old_defaults import NO_EDITION, OLD_DEFAULTS, OldDefault
+from mesosctl.model.record import Record
+from mesosctl.operations.backup import contents, sealed
+from mesosctl.operations.backup.state_import import ImportState
+from mesosctl.settings.values import Secret
+from mesosctl.tasks.marathon import gpus
+from mesosctl.tasks.safety_checks.old_defaults import find_refusals
+from tests.helpers.recordings import recorded
+from tests.helpers.toolkit.team import CONF, Team, inventory
+
+LISTS = f"{inventory(servers=('s1',))}secure: false\n"
+HOSTS = (
+    "name: shop\nhosts:\n  s1: {address: 192.0.2.11, roles: [zookeeper, master, marathon]}\n"
+    "  a1: {address: 192.0.2.21, roles: [agent]}\n"
+)
+OLD_CLUSTERS = pytest.mark.parametrize(
+    ("text", "edition"),
+    [(HOSTS, NO_EDITION), (LISTS, 1), (f"{LISTS}defaults: 1\n", 1), (f"{HOSTS}secure: false\ndefaults: 2\n", 2)],
+    ids=["no edition", "edition 1 without the key", "edition 1", "edition 2"],
+)
+
+
+@pytest.fixture
+def team(tmp_path, monkeypatch):
+    team = Team(tmp_path, monkeypatch, is_set_up=False)
+    team.ben.state.folder.mkdir(parents=True)
+    team.ben.state.known_hosts.write_text(team.anna.state.known_hosts.read_text())
+    return team
+
+
+def set_up_as_earlier_release(team, text, edition):
+    """Leave on the hosts what 0.12.0 did for this inventory."""
+    values = ((old.key, old.value) for old in OLD_DEFAULTS if edition < old.edition and "ingress" not in old.key)
+    kept = old_defaults.nest_values(pair for pair in values if not edition or "flags" not in pair[0])
+    team.anna.check_out(yaml.safe_dump({**yaml.safe_load(text), **kept, "defaults": 3}, sort_keys=False))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(DeclaredCluster, "edition_to_record", max(edition, 1))
+        team.anna.run("bootstrap -y")
+    team.check_out(text)
+
+
+def resolve(machine):
+    machine.enter()
+    return resolve_cluster(load_inventory(machine.inventory), {})
+
+
+def paste_lines(machine):
+    """Follow the refusal."""
+    (refusal,) = find_refusals(resolve(machine), {})
+    _, lines, _ = refusal.fix.split("\n\n")
+    text = "".join(line for line in machine.inventory.read_text().splitlines(True) if not line.startswith("defaults"))
+    machine.check_out(f"{text}{lines}\n")
+
+
+def test_every_default_has_its_old_value():
+    assert {old.key for old in OLD_DEFAULTS if old.edition} == {default.key for default in DEFAULTS}
+
+
+@pytest.mark.parametrize("text", [HOSTS, inventory(servers=("s1",))], ids=["hosts", "lists"])
+def test_a_new_cluster_gets_all_defaults_and_no_line(team, text):
+    team.check_out(text)
+    team.anna.run("bootstrap -y")
+
+    assert team.anna.inventory.read_text() == text
+    assert f"{CONF}/ca.pem" in team.hosts.files("a1")
+    assert team.hosts.record("s1").edition == 3
+    team.ben.check_out(f"{text}defaults: 3\n")
+    team.ben.run("plan")
+
+
+@pytest.mark.parametrize("programs", [1, 4])
+def test_an_interrupted_first_run_is_not_old(team, programs):
+    team.check_out(f"{HOSTS}secure: false\n")
+    team.hosts.interrupt_at = programs
+    team.anna.run("bootstrap -y", 130)
+
+    team.ben.run("bootstrap -y")
+    assert team.hosts.record("s1").edition == 3
+
+
+def test_reinstalled_hosts_are_not_old(team):
+    set_up_as_earlier_release(team, LISTS, 1)
+    team.hosts.clear()
+
+    team.anna.run("bootstrap -y")
+    assert team.hosts.record("s1").edition == 3
+    assert "quick_agent_detection" in team.hosts.files("s1")[f"{CONF}/mesos-master-env.sh"]
+
+
+@OLD_CLUSTERS
+def test_an_old_cluster_is_refused_until_the_printed_lines_keep_its_settings(team, text, edition):
+    set_up_as_earlier_release(team, text, edition)
+    before = team.hosts.snapshot()
+
+    for machine, line in [(team.ben, "bootstrap -y"), (team.anna, "upgrade -y"), (team.anna, "keys rotate -y")]:
+        refusal = machine.run(line, 4).text
+        assert "[old-defaults]" in refusal
+        assert "private: null # tasks' ports are open" in refusal
+    team.anna.run("bootstrap -y --accept old-defaults", 4)
+
+    paste_lines(team.anna)
+    team.anna.run("plan")
+    assert team.hosts.snapshot() == before
+
+
+@OLD_CLUSTERS
+def test_commands_that_only_read_use_the_old_values(team, text, edition):
+    set_up_as_earlier_release(team, text, edition)
+    team.ben.run("plan", 4)
+
+    cluster = resolve(team.ben)
+    assert not cluster.secure
+    assert cluster.hardening.task_user == ("mesos-task" if edition else None)
+    assert cluster.mesos.quick_detection is (True if edition == 2 else None)
+    assert cluster.task_ports.private is None
+
+
+def test_without_the_lines_the_cluster_gets_the_new_defaults(team):
+    set_up_as_earlier_release(team, f"{LISTS}defaults: 1\n", 1)
+    team.anna.check_out(f"{LISTS}defaults: 3\n")
+
+    assert "live-restore in /etc/docker/daemon.json" in team.anna.run("plan", 2).text
+
+
+def test_a_running_open_cluster_is_led_to_secure(team):
+    set_up_as_earlier_release(team, HOSTS, NO_EDITION)
+    master = team.hosts["s1"]
+    master.facts = replace(master.facts, mesos=replace(master.facts.mesos, master=ServiceConfiguration(started=True)))
+    team.anna.check_out(f"{HOSTS}defaults: 3\n")
+
+    refusal = team.anna.run("bootstrap -y", 4).text
+    assert "secure: false #" in refusal
+    assert "`mesosctl secure`" in refusal
+
+
+def test_an_outdated_checkout_does_not_bring_old_defaults_back(team):
+    team.check_out(LISTS)
+    team.anna.run("bootstrap -y")
+
+    team.ben.check_out(f"{LISTS}defaults: 1\n")
+    assert "update your checkout" in team.ben.run("bootstrap -y", 4).text
+
+
+@OLD_CLUSTERS
+def test_an_imported_inventory_keeps_the_old_values_on_new_hosts(team, text, edition):
+    set_up_as_earlier_release(team, text, edition)
+    flags, export = team.hosts.files("a1")[f"{CONF}/mesos-agent-env.sh"], team.anna.export()
+    team.hosts.clear()
+    team.ben.inventory.unlink()
+
+    team.ben.enter()
+    operation = ImportState(export, team.ben.inventory, accepted=())
+    assert operation.apply(operation.plan()).keeps_old_defaults
+    assert not operation.plan().pending
+
+    team.ben.run("bootstrap -y")
+    assert team.hosts.files("a1")[f"{CONF}/mesos-agent-env.sh"] == flags
+
+
+@pytest.mark.parametrize("path", sorted(recorded.FOLDER.glob("*/state.export")), ids=lambda path: path.parent.name)
+def test_the_export_of_every_release_keeps_its_defaults(tmp_path, monkeypatch, path):
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+    export = contents.read(sealed.read(path), Secret("literal", recorded.PASSPHRASE), path)
+    operation = ImportState(export, tmp_path / "inventory.yaml", accepted=())
+    operation.apply(operation.plan())
+
+    cluster = load_inventory(operation.inventory, require_secrets=False)
+    had_edition = "defaults" in yaml.safe_load(export.inventory.content)
+    assert cluster.defaults == 3
+    assert cluster.secure
+    assert cluster.hardening.task_user == ("mesos-task" if had_edition else None)
+
+
+def load(tmp_path, text):
+    (tmp_path / "inventory.yaml").write_text(text)
+    return resolve_cluster(load_inventory(tmp_path / "inventory.yaml"))
+
+
+def test_null_removes_only_a_default_flag_and_leaves_the_gpus_to_marathon(tmp_path):
+    flags = "marathon: {flags: {mesos_role: null, enable_features: null, disable_ha: null}}\n"
+    cluster = load(tmp_path, f"{LISTS}{flags}mesos: {{agent: {{resources: {{gpus: 1}}}}}}\n")
+
+    assert gpus.complete_flags(cluster) == {
+        "mesos_authentication_principal": "marathon",
+        "disable_ha": "",
+        "enable_features": "gpu_resources",
+    }
+
+
+OPEN_HOSTS = f"{HOSTS}secure: false\n"
+TASK_LINE = "tasks: {pull_latest: null, volume_grace_period: null, reserve_server_memory: null}\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "edition", "expected"),
+    [
+        (LISTS, 3, {}),
+        (f"{OPEN_HOSTS}defaults: 3\n", 3, {}),
+        (OPEN_HOSTS, 3, {"defaults": 3}),
+        (f"{LISTS}defaults: 3\n{TASK_LINE}task_ports: {{private: null}}\n", 2, {"defaults": 2}),
+        (
+            f"{LISTS}defaults: 3\n{TASK_LINE}",
+            2,
+            {"defaults": 2, "task_ports": {"private": True}},
+        ),
+    ],
+)
+def test_a_rollback_lists_the_lines_that_the_previous_release_needs(tmp_path, text, edition, expected):
+    cluster = replace(load(tmp_path, text), record=Record(id="1", name="shop", edition=edition))
+
+    lines = list(describe_edits_for_rollback(cluster))
+    assert (yaml.safe_load("\n".join(lines[1:])) or {}) == expected
+
+
+def test_a_rollback_returns_to_no_edition_if_marathon_has_no_principal(team):
+    set_up_as_earlier_release(team, HOSTS, NO_EDITION)
+    paste_lines(team.anna)
+
+    (line,) = describe_edits_for_rollback(resolve(team.anna))
+    assert line.endswith(
+        "defaults, marathon.flags.mesos_role, marathon.flags.mesos_authentication_principal, "
+        "marathon.flags.enable_features"
+    )
+
+
+@pytest.fixture
+def replace_default(monkeypatch):
+    """Return a function after which `tasks.process_limit` counts as a default that this release has introduced."""
+
+    def replace_it(**fields):
+        change = OldDefault("tasks.process_limit", None, "no limit", **fields)
+        monkeypatch.setattr(old_defaults, "OLD_DEFAULTS", (*OLD_DEFAULTS, change))
+
+    return replace_it
+
+
+@pytest.mark.parametrize(
+    ("line", "options"), [("tasks: {process_limit: null}\n", ""), ("", "--accept old-defaults")], ids=["kept", "taken"]
+)
+def test_a_later_change_is_refused_once(team, replace_default, line, options):
+    team.check_out(LISTS)
+    team.anna.run("bootstrap -y")
+    replace_default()
+
+    refusal = team.anna.run("bootstrap -y", 4).text
+    assert "tasks: process_limit: null # no limit" in refusal
+    assert "defaults: 3" not in refusal
+    assert "--accept old-defaults" in refusal
+
+    team.anna.check_out(LISTS + line)
+    team.anna.run(f"bootstrap -y {options}")
+    team.ben.run("bootstrap -y")
+
+
+def test_a_later_change_spares_new_clusters(team, replace_default):
+    team.check_out(LISTS)
+    replace_default()
+
+    team.anna.run("bootstrap -y")
+    team.anna.run("plan")
+
+
+def test_a_later_change_spares_the_clusters_that_would_not_notice(team, replace_default):
+    team.check_out(LISTS)
+    team.anna.run("bootstrap -y")
+    replace_default(concerns=lambda cluster: cluster.secure)
+
+    team.anna.run("bootstrap -y")
