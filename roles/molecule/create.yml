@@ -18,12 +18,6 @@
         replace: "roles: [{{ scenario_role }}, "
       when: scenario_role is defined
 
-    - name: Add a setting
-      ansible.builtin.lineinfile:
-        path: "{{ lookup('ansible.builtin.env', 'MESOSCTL_INVENTORY') }}"
-        line: "{{ scenario_line }}"
-      when: scenario_line is defined
-
     - name: Declare a proxy
       ansible.builtin.blockinfile:
         path: "{{ lookup('ansible.builtin.env', 'MESOSCTL_INVENTORY') }}"

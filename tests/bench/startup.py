@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from tests.bench.measure import measure
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.helpers.tiers.demo import read_readme_inventory
 
 ROUNDS = 7
@@ -47,4 +48,4 @@ def inventory(hosts: int) -> str:
             f"    roles: [{'zookeeper, master, marathon' if server else 'agent'}]",
             *([f"    zookeeper_id: {number}"] if server else []),
         ]
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines) + "\n" + format_open_inventory({})

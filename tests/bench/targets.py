@@ -18,6 +18,7 @@ from pathlib import Path
 from types import TracebackType
 
 from tests.helpers.ports import free_port
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.helpers.waiting import wait_for_port
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin") or "sshd"
@@ -123,7 +124,7 @@ def inventory(names: Sequence[str], port: int, host_keys: Sequence[str], key: Pa
             *(["    zookeeper_id: 1"] if number == 1 else []),
             f"    host_keys: ['{host_key}']",
         ]
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines) + "\n" + format_open_inventory({})
 
 
 def address(number: int) -> str:

@@ -129,6 +129,7 @@ def measure(made: Lab, faults: Sequence[Fault]) -> Iterator[Round]:
 def bring_up(made: Lab) -> Site:
     """A green cluster on the hosts."""
     cluster = Cluster(made, made.state.inventory)
+    cluster.turn_off_defaults()
     cluster.edit(lambda inventory: inventory.setdefault("mesos", {}).update(quick_detection=True))
     cluster.mesosctl("bootstrap", "--yes")
     small_disk(cluster, DISK_AGENT, "mesos-agent", AGENT_FOLDER)

@@ -132,6 +132,7 @@ def main() -> End:
 def bring_up(made: Lab) -> Cluster:
     """Start a cluster whose ingress has a host of its own, so that it still hears from Marathon during a cut."""
     cluster = Cluster(made, made.state.inventory)
+    cluster.turn_off_defaults()
     cluster.assign(**{INGRESS: "ingress", SERVER: "zookeeper master marathon"}, **dict.fromkeys(AGENTS, "agent"))
     cluster.edit(lambda inventory: inventory.setdefault("mesos", {}).update(quick_detection=True))
     cluster.mesosctl("bootstrap", "--yes")

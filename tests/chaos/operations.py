@@ -27,7 +27,7 @@ from mesosctl.lab import ImageKind, Lab
 from tests.chaos.steps import until
 from tests.chaos.traffic import Traffic
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import cluster_on, released
+from tests.cluster.labs import released
 
 FULL = "zookeeper master marathon"
 ROLES = {"h1": FULL, "h2": FULL, "h3": FULL, "h4": "agent", "h5": "agent", "h6": "agent"}
@@ -153,17 +153,32 @@ def measure(cluster: Cluster, row: Row, watch: Watch) -> str:
     )
 
 
+def install_open_cluster(installer: Cluster) -> None:
+    """Install and start a cluster with all defaults off, and leave an inventory with which today's code changes it."""
+    # Releases up to 0.12.0 apply no defaults to an inventory with `hosts`, and cannot turn all of them off.
+    has_editions = installer.code and not (installer.code / "mesosctl/model/old_defaults.py").exists()
+    if not has_editions:
+        installer.turn_off_defaults()
+
+    installer.mesosctl("bootstrap", "--yes")
+    installer.mesosctl("start-cluster")
+
+    if has_editions:
+        installer.turn_off_defaults()
+        installer.edit(lambda document: document.update(defaults=3))
+
+
 def run(made: Lab, folder: Path, revision: str | None, only: Sequence[str]) -> int:
-    cluster = cluster_on(made, ROLES, folder / "inventory.yaml")
+    cluster = Cluster(made, folder / "inventory.yaml")
+    cluster.inventory.write_text(made.read_inventory())
+    cluster.assign(**ROLES)
     cluster.edit(lambda document: document["hosts"].pop(SPARE))
     # Without it Marathon lists a task as running until it has exited, and a load balancer keeps asking it.
     cluster.edit(lambda document: document.update(marathon={"flags": {"enable_features": "task_killing"}}))
     passphrase = folder / "passphrase"
     passphrase.write_text("correct horse battery\n")
     passphrase.chmod(0o600)
-    installer = released(cluster, revision, folder) if revision else cluster
-    installer.mesosctl("bootstrap", "--yes")
-    installer.mesosctl("start-cluster")
+    install_open_cluster(released(cluster, revision, folder) if revision else cluster)
     connect(inventory=str(cluster.inventory)).marathon.create(APP)
     traffic = Traffic({}, {host.name: host.address for host in made.hosts}, str(APP["id"]))
     watch = Watch(cluster, traffic)

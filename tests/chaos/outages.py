@@ -115,6 +115,7 @@ def main() -> End:
 def run(made: Lab, outages: Sequence[Outage]) -> bool:
     """Whether the invariant has held for all of them."""
     cluster = Cluster(made, made.state.inventory)
+    cluster.turn_off_defaults()
     with step("bootstrap"):
         cluster.assign(**{SERVER: "zookeeper master marathon", AGENT: "agent"})
         cluster.edit(lambda inventory: inventory.update(secure=True, marathon={"flags": {"mesos_role": "apps"}}))

@@ -26,6 +26,7 @@ from tests.cluster.playbooks import NEWEST_ANSIBLE, play
 from tests.cluster.sites import Site, site_of
 from tests.helpers import forked
 from tests.helpers.sites import bystanders, lab_proxy
+from tests.helpers.sites.open_inventory import edit_inventory, format_open_inventory
 from tests.helpers.sites.site_table import GATE, Login
 from tests.helpers.waiting import eventually
 
@@ -147,9 +148,11 @@ class Cluster:
 
     def edit(self, change: Callable[[dict[str, Any]], None]) -> None:
         """Change the inventory."""
-        document = yaml.safe_load(self.inventory.read_text())
-        change(document)
-        self.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
+        edit_inventory(self.inventory, change)
+
+    def turn_off_defaults(self) -> None:
+        """Make the inventory that of a cluster without passwords, limits or DNS names."""
+        self.inventory.write_text(format_open_inventory(self.inventory.read_text()))
 
     def assign(self, **roles: str) -> None:
         """Give hosts of the inventory other roles, separated by spaces. A ZooKeeper's id is its host's number."""
@@ -241,7 +244,7 @@ def open_cluster(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> 
         for name, host in document["hosts"].items():
             host["address"] = cluster.entry(name)
             lab_proxy.install_fake_proxy(site.lab, name, PROXY_ADDRESS)
-        cluster.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
+        cluster.inventory.write_text(format_open_inventory(document))
         yield cluster
 
 

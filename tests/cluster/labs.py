@@ -16,6 +16,7 @@ from tests.cluster.conftest import Cluster, with_status
 from tests.conftest import LabFactory
 from tests.helpers.releases import resolve_revision
 from tests.helpers.sites import bystanders, unit_health
+from tests.helpers.sites.open_inventory import format_open_inventory
 
 
 @contextmanager
@@ -33,9 +34,9 @@ def cluster_of(
 
 
 def cluster_on(made: Lab, roles: dict[str, str], inventory: Path) -> Cluster:
-    """The hosts of a lab with these roles, in an inventory that is written now; nothing is done to them yet."""
+    """The hosts of a lab with these roles, in a new inventory with all defaults off; nothing is done to them yet."""
     cluster = Cluster(made, inventory)
-    cluster.inventory.write_text(made.read_inventory())
+    cluster.inventory.write_text(format_open_inventory(made.read_inventory()))
     cluster.assign(**roles)
     return cluster
 

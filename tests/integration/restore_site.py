@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
@@ -24,6 +23,7 @@ from tests import strict_mesos
 from tests.helpers import forked
 from tests.helpers.logs import assert_no_traceback
 from tests.helpers.recordings import recorded
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.integration.marathon import Marathon
 from tests.integration.programs import Programs
 from tests.integration.resident_app import DATABASE, ROLE
@@ -167,7 +167,7 @@ def running(folder: Path, *, is_apache: bool = False) -> Iterator[Site]:
             "mesos": {"master": {"port": programs.master_port}, "agent": {"port": programs.agent_port}},
             "marathon": {"port": marathon.port, "secrets": True, "flags": RESERVING},
         }
-        (folder / "inventory.yaml").write_text(yaml.safe_dump(document))
+        (folder / "inventory.yaml").write_text(format_open_inventory(document))
 
         flags = [f"--{name}={value}" for name, value in RESERVING.items()]
         stack.callback(marathon.kill)

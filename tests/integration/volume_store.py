@@ -12,13 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.context import ClusterWriter
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.resident_app import DATABASE, FLAGS
 from tests.integration.sshd import Sshd, make_key
@@ -76,7 +75,7 @@ def store_in(folder: Path) -> Iterator[Store]:
                 "marathon": {"port": marathon.port},
             }
             inventory = folder / "inventory.yaml"
-            inventory.write_text(yaml.safe_dump(document))
+            inventory.write_text(format_open_inventory(document))
             cluster = load_inventory(inventory)
             limit = Limit(hosts=cluster.hosts, stages=None)
             yield Store(marathon, inventory, ClusterWriter(cluster=cluster, limit=limit))

@@ -17,6 +17,7 @@ import yaml
 
 from tests.cluster.conftest import Cluster
 from tests.helpers.sites import unit_health
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 from tests.machines.image import image
 from tests.machines.machine import LOGIN_TIMEOUT, Machine, machines
 
@@ -61,10 +62,13 @@ SiteFactory = Callable[..., Site]
 
 @pytest.fixture(scope="module")
 def make_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SiteFactory]:
-    """Machines that run until the module's last test: `make_site({name: roles}, *kernel_arguments, **inventory)`."""
+    """Machines that run until the module's last test: `make_site({name: roles}, *kernel_arguments, **inventory)`.
+
+    The inventory turns all defaults off, unless `has_defaults` is set.
+    """
     with ExitStack() as stack:
 
-        def make(roles: dict[str, list[str]], *kernel_arguments: str, **keys: Any) -> Site:
+        def make(roles: dict[str, list[str]], *kernel_arguments: str, has_defaults: bool = False, **keys: Any) -> Site:
             folder = tmp_path_factory.mktemp("machines")
             stack.callback(shutil.rmtree, folder)
             found = image()
@@ -87,7 +91,9 @@ def make_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SiteFactory]
                 "hosts": hosts,
                 **keys,
             }
-            inventory.write_text(yaml.safe_dump(document, sort_keys=False))
+            inventory.write_text(
+                yaml.safe_dump(document if has_defaults else turn_off_defaults(document), sort_keys=False)
+            )
 
             lab = Machines({machine.name: machine for machine in made}, folder.name)
             stack.callback(unit_health.assert_healthy, lab)

@@ -15,7 +15,6 @@ from dataclasses import dataclass, field
 from functools import partial
 
 import pytest
-from mesosctl.inventory.editions import LATEST
 
 from mesosctl.errors import ExitCode
 from tests.helpers.waiting import eventually
@@ -107,7 +106,7 @@ class Host:
 @pytest.fixture(scope="module")
 def host(make_site: SiteFactory, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Host]:
     # This kernel has no nf_tables.
-    site = make_site({HOST: ["zookeeper", "master", "marathon", "agent"]}, defaults=LATEST, firewall="unmanaged")
+    site = make_site({HOST: ["zookeeper", "master", "marathon", "agent"]}, has_defaults=True, firewall="unmanaged")
     site.mesosctl("bootstrap", "--yes")
     site.mesosctl("start-cluster")
 

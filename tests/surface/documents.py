@@ -19,6 +19,7 @@ from tests.cluster.labs import further_addresses
 from tests.helpers import forked
 from tests.helpers.recordings import recorded
 from tests.helpers.releases import COMMITS
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 TOUR = """
 0 lab up: --name {lab} --hosts 1
@@ -169,7 +170,7 @@ def _tour(lab: Lab, folder: Path, third: str) -> Iterator[str]:
 def _prepare(lab: Lab, folder: Path, second: str) -> None:
     """Write the files that the tour reads."""
     inventory = yaml.safe_load(lab.read_inventory()) | {"proxy": {"http": "http://127.0.0.1:9"}}
-    inventory["marathon"] = {"secrets": True}
+    inventory = turn_off_defaults(inventory | {"marathon": {"secrets": True}})
     h2 = {"address": second, "roles": ["agent"]}
     monitor = inventory["hosts"]["h1"] | {"roles": [*inventory["hosts"]["h1"]["roles"], "monitoring"]}
     alerts = {"hosts": {"h1": monitor}, "monitoring": {"alerts": {"webhooks": ["http://127.0.0.1:9"]}}}

@@ -8,7 +8,8 @@ import pytest
 
 from tests.cluster.playbooks import ROLES, run
 
-IN_THE_GATE = ("zookeeper", "default")
+IN_THE_GATE = ("mesos_names", "default")
+"""This scenario makes a whole cluster, and checks that it has passwords, TLS, and tasks that are not root."""
 
 
 def scenarios():
@@ -23,5 +24,4 @@ def test_scenario_passes(role, scenario):
     assert "Molecule executed 1 scenario (1 successful)" in screen
     assert "Unable to parse" not in screen
     assert "Failed to parse" not in screen
-    if scenario == "three_hosts":
-        assert "without a password" not in " ".join(screen.split())
+    assert "without a password" not in " ".join(screen.split())

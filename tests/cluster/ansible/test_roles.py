@@ -16,6 +16,7 @@ from tests.cluster.playbooks import ROLES, play, run
 from tests.cluster.rolling_restart import restarting_in_turn
 from tests.conftest import LabFactory
 from tests.helpers.sites import proxies
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -80,7 +81,7 @@ def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: 
             "mesosctl_host": {"address": "{{ ansible_facts.eth0.ipv4.address }}"},
             "ansible_ssh_private_key_file": str(site.lab.key),
             "ansible_ssh_common_args": f"-o UserKnownHostsFile={tmp_path}/known -o StrictHostKeyChecking=accept-new",
-            "mesosctl_cluster": {"name": f"{site.lab.name}-ansible", "secure": True, "proxy": proxy},
+            "mesosctl_cluster": turn_off_defaults({"name": f"{site.lab.name}-ansible", "secure": True, "proxy": proxy}),
         }
         groups = {"zookeeper": "h1", "mesos_master": "h1", "mesos_agent": "h2"}
         children = {group: {"hosts": {name: {}}} for group, name in groups.items()}

@@ -25,6 +25,7 @@ from tests.cluster.playbooks import ROLES, run
 from tests.conftest import LabFactory
 from tests.helpers.leaks import assert_no_secret
 from tests.helpers.releases import COMMITS
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 pytestmark = pytest.mark.slow
 
@@ -130,7 +131,8 @@ def _set_up(site: Repository) -> None:
     )
     (folder / "word").write_text("word")
     (folder / "group_vars/all").mkdir(parents=True)
-    (folder / "group_vars/all/mesos.yml").write_text(yaml.safe_dump(VARIABLES))
+    variables = VARIABLES | {"mesosctl_cluster": turn_off_defaults(VARIABLES["mesosctl_cluster"])}
+    (folder / "group_vars/all/mesos.yml").write_text(yaml.safe_dump(variables))
     (folder / "group_vars/all/vault.yml").write_text(f"vault_proxy_password: {PROXY_PASSWORD}\n")
     site.list_agents()
 
@@ -240,6 +242,8 @@ def test_what_an_earlier_release_gave_an_unrelated_host_can_be_taken_back(site: 
     present = hosts.read_text()
     children = "".join(f"[{group}:children]\nmesos_servers\n" for group in VARIABLES["mesosctl_groups"])
     hosts.write_text(present.replace("[zookeeper]", "[databases]") + children)
+    (tmp_path / "roles/group_vars").mkdir(exist_ok=True)
+    (tmp_path / "roles/group_vars/all.yml").write_text(yaml.safe_dump(VARIABLES))  # only keys that it knows
     site.ansible("ansible-playbook", str(tmp_path / "roles/site.yml"), "--limit", "h3", PYTHONPATH=str(tmp_path))
     hosts.write_text(present)
     assert "BEGIN mesosctl nodes" in site.cluster.sh("h3", "cat /root/.ssh/authorized_keys")

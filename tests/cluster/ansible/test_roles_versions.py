@@ -57,7 +57,7 @@ def write_ansible_inventory(site, path):
         "ansible_ssh_private_key_file": str(site.lab.key),
         "ansible_ssh_common_args": f"-o UserKnownHostsFile={path.parent}/known -o StrictHostKeyChecking=accept-new",
         "mesosctl_host": {"address": "{{ ansible_facts.eth0.ipv4.address }}"},
-        "mesosctl_cluster": {"name": f"{site.lab.name}-ansible", "secure": True},
+        "mesosctl_cluster": {"name": f"{site.lab.name}-ansible"},
     }
     groups = {group: {"hosts": {"h1": {}}} for group in GROUPS}
     path.write_text(yaml.safe_dump({"all": {"vars": variables, "children": groups}}))

@@ -13,6 +13,7 @@ from tests.cluster import shares
 from tests.cluster.conftest import Cluster
 from tests.cluster.shares import SharedHost
 from tests.conftest import temporary_lab
+from tests.helpers.sites.open_inventory import format_open_inventory
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 SETTINGS = {
@@ -25,7 +26,7 @@ SETTINGS = {
 def cluster(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with temporary_lab("shares", 1, ImageKind.BAKED) as lab:
         cluster = Cluster(lab, tmp_path_factory.mktemp("shares") / "inventory.yaml")
-        cluster.inventory.write_text(lab.read_inventory())
+        cluster.inventory.write_text(format_open_inventory(lab.read_inventory()))
         cluster.edit(lambda document: document.update(SETTINGS))
         cluster.mesosctl("bootstrap", "--yes")
         cluster.mesosctl("start-cluster")

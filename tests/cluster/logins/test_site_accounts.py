@@ -19,7 +19,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.accounts import Account, new_account
 from tests.cluster.apt import INSTALL
-from tests.cluster.labs import initialize, released
+from tests.cluster.labs import initialize
 from tests.cluster.playbooks import play
 from tests.helpers.waiting import eventually
 
@@ -94,7 +94,6 @@ def bob(make_lab, tmp_path_factory):
 
     initialize(account, {"h1": "zookeeper master marathon", "h2": "agent"})
     account.edit(lambda document: document.update(ssh={"user": BOB, "key": str(home / "key")}))
-    account.edit(lambda document: document.update(defaults=2))  # the newest edition that 0.6.0 can read
     return account
 
 
@@ -117,10 +116,10 @@ def test_a_revoked_or_expired_certificate_ends_the_access(bob):
     sign_certificate(bob)
 
 
-def test_a_colleague_with_a_plain_key_follows_the_choice_even_after_0_6_0_has_rewritten_the_record(bob, tmp_path):
-    previous = released(bob, "0.6.0", tmp_path)
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / "cleo"], check=True)
-    previous.mesosctl("keys", "revoke", "--operator", str(tmp_path / "cleo.pub"))
+def test_a_colleague_with_a_plain_key_follows_the_choice_even_if_the_record_lacks_it(bob):
+    """Release 0.6.0 dropped the choice whenever it rewrote the record."""
+    bob.sh("h1", "grep -q has_operator_keys /var/lib/mesosctl/record.json")
+    on_all_hosts(bob, """find /var/lib/mesosctl -name record.json -exec sed -i 's/,"has_operator_keys":false//' {} +""")
     assert "has_operator_keys" not in bob.sh("h1", "cat /var/lib/mesosctl/record.json")
 
     anna = new_account(bob, "anna")

@@ -12,6 +12,7 @@ import pytest
 
 from mesosctl.lab import ImageKind, Lab, Release
 from tests.conftest import temporary_lab
+from tests.helpers.sites.open_inventory import format_open_inventory
 
 pytestmark = pytest.mark.slow
 SOURCE = Path(__file__).parents[3]
@@ -58,7 +59,7 @@ def test_a_control_machine_with_another_python(labs: dict[Release, Lab], local: 
     on(here, "mkdir -p /root/source && tar x -C /root/source", files)
     on(here, INSTALL)
     on(here, "umask 077; cat >/root/key", there.key.read_bytes())
-    inventory = there.read_inventory().replace(str(there.key), "/root/key")
+    inventory = format_open_inventory(there.read_inventory()).replace(str(there.key), "/root/key")
     on(here, "cat >/root/inventory.yaml", inventory.encode())
     for command in ("bootstrap --yes", "start-cluster", "verify"):
         on(here, f"/opt/mesosctl/bin/mesosctl {command} -i {shlex.quote('/root/inventory.yaml')}")

@@ -16,6 +16,7 @@ import pytest
 import yaml
 
 from mesosctl.errors import ExitCode
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.integration.app_commands import LOGIN, NOWHERE, PASSWORD, Cli, sleeper
 from tests.integration.marathon import WAIT_SECONDS, Marathon, site
 from tests.integration.sshd import Sshd, make_key
@@ -431,7 +432,7 @@ def test_over_ssh_from_an_inventory(cli: Cli, tmp_path: Path) -> None:
     }
     flags = {"http_credentials": f"ops:{PASSWORD}"}
     inventory.write_text(
-        yaml.safe_dump({"name": "t", "hosts": {"m1": host}, "marathon": {"port": marathon.port, "flags": flags}})
+        format_open_inventory({"name": "t", "hosts": {"m1": host}, "marathon": {"port": marathon.port, "flags": flags}})
     )
     environment = {**cli.environment, "MESOSCTL_MARATHON": ""}
 

@@ -10,7 +10,6 @@ from contextlib import closing, nullcontext
 from unittest.mock import Mock
 
 import pytest
-import yaml
 
 from mesosctl.clients import workloads
 from mesosctl.clients.apis import ClusterApis
@@ -20,6 +19,7 @@ from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.spreading import plan_spreading, spread_apps
 from tests.helpers import forked
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.integration.marathon import Marathon
 from tests.integration.marathon_site import Site
 from tests.integration.programs import Scheduler
@@ -41,7 +41,7 @@ class Operator:
             "mesos": {"master": {"port": self.site.masters[0]}},
             "marathon": {"port": self.marathon.port},
         }
-        self.inventory.write_text(yaml.safe_dump(document))
+        self.inventory.write_text(format_open_inventory(document))
 
     def __call__(self, line, code=ExitCode.OK):
         """The document that a command prints."""

@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import Lab
 from tests.helpers.sites import bystanders
+from tests.helpers.sites.open_inventory import edit_inventory, format_open_inventory
 
 DIGESTS = (
     "cd / && find etc root home usr/local var/lib/mesos var/lib/zookeeper var/lib/mesosctl -xdev"
@@ -65,9 +65,7 @@ class Site:
         return document
 
     def edit(self, change: Callable[[dict[str, Any]], None]) -> None:
-        document = yaml.safe_load(self.inventory.read_text())
-        change(document)
-        self.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
+        edit_inventory(self.inventory, change)
 
     def sh(self, script: str) -> str:
         """The output of a script on the host, without SSH."""
@@ -89,10 +87,10 @@ def site(used_host: Lab, tmp_path: Path) -> Iterator[Site]:
     """The host as the lab made it, and again so afterwards."""
     lab = used_host
     made = Site(lab, tmp_path)
-    made.inventory.write_text(lab.read_inventory())
+    made.inventory.write_text(format_open_inventory(lab.read_inventory()))
     kept = made.authorized()
     yield made
-    made.inventory.write_text(lab.read_inventory())
+    made.inventory.write_text(format_open_inventory(lab.read_inventory()))
     made.mesosctl("reset", "--data", "--yes-really", lab.name)
     assert made.authorized() == kept
 

@@ -15,6 +15,7 @@ import pytest
 from mesosctl.inventory.load import load_inventory
 from mesosctl.tasks.mesos import registry_logins
 from tests.helpers.ports import free_port
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.helpers.waiting import eventually
 from tests.integration.agent import running_agent
 from tests.integration.containers import Docker, container, ended, remove_containers_of
@@ -76,7 +77,7 @@ def test_a_private_image_is_pulled_only_with_the_right_login(
         "hosts": {"h1": {"address": "127.0.0.1", "roles": ["zookeeper", "master", "agent"]}},
         "docker": {"logins": {image.partition("/")[0]: {"username": USER, "password": f"file:{tmp_path}/password"}}},
     }
-    (tmp_path / "inventory.yaml").write_text(json.dumps(inventory))
+    (tmp_path / "inventory.yaml").write_text(format_open_inventory(inventory))
     cluster = load_inventory(tmp_path / "inventory.yaml")
     (tmp_path / "logins").write_text(registry_logins.files(cluster, cluster.host("h1"))[registry_logins.FILE])
     flags = "--containerizers=docker,mesos", f"--docker_config=file://{tmp_path}/logins"

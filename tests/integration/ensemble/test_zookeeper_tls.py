@@ -12,6 +12,7 @@ from mesosctl.runtime.coordination.address import parse_zookeeper
 from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.tasks.zookeeper import session
 from tests.helpers.sites.authority import Authority
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.helpers.waiting import eventually_async
 from tests.integration.candidate import candidate_process
 from tests.integration.zookeeper import ZooKeeper
@@ -32,7 +33,7 @@ def folder(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def server(folder, state_home):
-    (folder / "inventory.yaml").write_text(INVENTORY)
+    (folder / "inventory.yaml").write_text(format_open_inventory(INVENTORY))
     server = ZooKeeper(folder)
     server.start(load_inventory(folder / "inventory.yaml"))
     yield server

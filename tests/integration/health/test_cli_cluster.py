@@ -21,6 +21,7 @@ import pytest
 from mesosctl.lab import ImageKind, Lab
 from tests.conftest import LabFactory
 from tests.helpers.sites import lab_proxy
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -73,7 +74,7 @@ def hosts(make_lab: LabFactory) -> Lab:
 def mesosctl(hosts: Lab, tmp_path_factory: pytest.TempPathFactory) -> Mesosctl:
     """The program, for a cluster that runs."""
     inventory = tmp_path_factory.mktemp("cli") / "inventory.yaml"
-    inventory.write_text(hosts.read_inventory())
+    inventory.write_text(format_open_inventory(hosts.read_inventory()))
     program = Mesosctl(inventory)
     program("bootstrap", "--yes")
     program("start-cluster")

@@ -38,7 +38,6 @@ ADMITTED = ("192.0.2.1", "2001:db8:1::1", "198.51.100.7", "2001:db8:2::7", "10.1
 PUBLISHED = 31999
 INVENTORY = f"""\
 name: c
-defaults: 3
 task_ports: {{allowed_networks: [198.51.100.0/24, 198.51.100.7, "2001:db8:2::/48"]}}
 hosts:
   m1: {{address: 192.0.2.1, roles: [zookeeper, master, marathon]}}

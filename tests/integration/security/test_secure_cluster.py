@@ -29,6 +29,7 @@ from mesosctl.tasks import STAGES, resources_of
 from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.transport.http.client import HttpClient
 from tests.helpers.ports import SITE_PORTS, free_port
+from tests.helpers.sites.open_inventory import edit_inventory, format_open_inventory
 from tests.helpers.waiting import eventually
 from tests.integration.zookeeper import ZooKeeper
 
@@ -153,7 +154,7 @@ def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hosts]:
         first=SITE_PORTS[0],
         last=SITE_PORTS[0] + 99,
     )
-    inventory.write_text(text)
+    inventory.write_text(format_open_inventory(text))
     hosts = Hosts(inventory, zookeeper)
     yield hosts
     hosts.end()
@@ -222,9 +223,12 @@ def run_app(hosts: Hosts) -> dict[str, int]:
 
 @pytest.mark.slow
 def test_three_masters_are_secure_from_the_start(hosts: Hosts) -> None:
-    more = "  m3: {address: 127.0.1.3, roles: [master, marathon]}\n"
-    text = hosts.inventory.read_text().replace("name: demo\n", "name: demo\nsecure: true\n")
-    hosts.inventory.write_text(text.replace("  m1:", more + "  m1:").replace(", marathon]}\n  m2", "]}\n  m2"))
+    def add_secured_master(document):
+        document["secure"] = True
+        document["hosts"]["m1"]["roles"].remove("marathon")
+        document["hosts"] = {"m3": {"address": "127.0.1.3", "roles": ["master", "marathon"]}, **document["hosts"]}
+
+    edit_inventory(hosts.inventory, add_secured_master)
     hosts.bootstrap()
     before = run_app(hosts)
     cluster = load_inventory(hosts.inventory)

@@ -116,7 +116,6 @@ class ChrootHost:
         proxy["tools"]["containers"] = self.system == "debian"  # needs the bundled runtime
         document = {
             "name": "site",
-            "defaults": 3,
             "secure": False,
             "selinux": "permissive",
             "hosts": {

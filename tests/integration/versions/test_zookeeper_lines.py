@@ -27,6 +27,7 @@ from mesosctl.runtime.coordination.registry_zookeeper import READS_AT_ONCE, ZooK
 from mesosctl.tasks.safety_checks import zookeeper_versions
 from mesosctl.tasks.zookeeper import configuration, package, scripts, service, snapshots, tls
 from tests.helpers.ports import free_port
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.helpers.waiting import wait_until_started
 from tests.integration.zookeeper_jars import DEBIAN, LINES, install_java, jars
 from tests.integration.zookeeper_session import connected
@@ -128,7 +129,7 @@ def servers(request: pytest.FixtureRequest, tmp_path: Path, state_home: Path) ->
     inventory = INVENTORY.format(free_port(""), free_port(""), free_port(""))
     for number in range(2, getattr(request, "param", 3) + 1):
         inventory += f"  z{number}: {{address: 127.0.0.{number}, roles: [zookeeper], zookeeper_id: {number}}}\n"
-    (tmp_path / "inventory.yaml").write_text(inventory)
+    (tmp_path / "inventory.yaml").write_text(format_open_inventory(inventory))
     cluster = load_inventory(tmp_path / "inventory.yaml")
     ensemble = [Server(cluster, host, tmp_path / host.name) for host in cluster.hosts]
     yield ensemble

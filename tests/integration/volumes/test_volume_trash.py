@@ -9,9 +9,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from mesosctl.errors import ExitCode
+from tests.helpers.sites.open_inventory import format_open_inventory
 from tests.integration.marathon import alone, site
 from tests.integration.resident_app import DATABASE, FLAGS, another, reserved, seen
 
@@ -41,7 +40,7 @@ def test_the_data_of_a_destroyed_app_come_back(tmp_path: Path) -> None:
             "mesos": {"master": {"port": programs.master_port}, "agent": {"port": programs.agent_port}},
             "marathon": {"port": marathon.port},
         }
-        inventory.write_text(yaml.safe_dump(document))
+        inventory.write_text(format_open_inventory(document))
         marathon.change("POST", "/v2/apps", DATABASE)
         tasks = another(marathon, programs, [])
         marathon.until_deployed()
@@ -54,9 +53,9 @@ def test_the_data_of_a_destroyed_app_come_back(tmp_path: Path) -> None:
         # With a second agent in the inventory, the app has to be taken to its data.
         (tmp_path / "db.json").write_text(json.dumps(DATABASE))
         second_agent = {"h2": {"address": "127.0.0.2", "roles": ["agent"]}}
-        inventory.write_text(yaml.safe_dump({**document, "hosts": {**document["hosts"], **second_agent}}))
+        inventory.write_text(format_open_inventory({**document, "hosts": {**document["hosts"], **second_agent}}))
         mesosctl(f"app run {tmp_path / 'db.json'} --stable 0")
-        inventory.write_text(yaml.safe_dump(document))
+        inventory.write_text(format_open_inventory(document))
         tasks = another(marathon, programs, tasks)
         assert not marathon.get("/v2/apps/db").json["app"].get("constraints")
 

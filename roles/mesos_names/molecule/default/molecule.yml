@@ -28,7 +28,7 @@ provisioner:
         scenario_lab: mol-names
         scenario_tests: "test_names"
         scenario_before: [zookeeper, mesos_master, docker, mesos_agent, marathon]
-        scenario_line: "names: {enabled: true}"
+        scenario_checks_defaults: true
 verifier:
   name: ansible
 scenario:
