@@ -25,7 +25,7 @@ REMEMBERED = ("cluster", "record.json", "passwords.json")
 def record(site: lab.Lab, folder: Path, output: Path) -> None:
     def run(line: str, inventory: dict[str, Any] | None = None) -> None:
         if inventory:
-            common = {"name": "record", "defaults": 1, "ssh": {"key": "login.key"}}
+            common = {"name": "record", "ssh": {"key": "login.key"}}
             (folder / "inventory.yaml").write_text(yaml.safe_dump(common | inventory))
         subprocess.run([sys.executable, "-m", "mesosctl", *line.split()], cwd=folder, check=True)
 

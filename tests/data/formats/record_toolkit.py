@@ -54,7 +54,7 @@ def record_cluster(folder: Path, output: Path) -> None:
         subprocess.run([sys.executable, "-m", "mesosctl", *line.split()], cwd=folder, check=True)
 
     site.exec("h1", ["sh", "-ec", BEFORE]).check_returncode()
-    run("hosts trust --yes", ssh={"key": "login.key"}, secure=True, selinux="disabled")
+    run("hosts trust --yes", ssh={"key": "login.key"}, selinux="disabled")
     run("bootstrap --yes")
     run("start-cluster")
     run("keys rotate")
