@@ -55,13 +55,12 @@ argument_specs:
             default: mesos
           firewall:
             type: str
-            description: 'C(managed) opens the cluster''s ports where firewalld or ufw is active, but never
-              enables them. It also allows the rules for C(task_ports.private). Default from edition 1 on:
-              C(managed).'
+            description: C(managed) opens the cluster's ports where firewalld or ufw is active, but never
+              enables them. It also allows the rules for C(task_ports.private).
             choices:
               - managed
               - unmanaged
-            default: unmanaged
+            default: managed
           hosts_file:
             type: bool
             description: Write the names of all hosts into /etc/hosts.

@@ -33,7 +33,8 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 3 for a new cluster.
+            description: 'Only for a cluster that an earlier release set up with other defaults: C(3) agrees
+              to today''s. mesosctl says when it needs this key. Range: 1-3. Example: C(3).'
           unmanaged_files:
             type: list
             description: 'Shared files that mesosctl leaves to another program, such as Puppet. It neither
@@ -87,8 +88,9 @@ argument_specs:
                   CA. Example: C({registry.example.com: registry-ca.pem}).'
               live_restore:
                 type: bool
-                description: 'Leave Docker''s C(live-restore) on, so that containers survive its restarts.
-                  Needs the bundled runtime. Default from edition 2 on: C(true).'
+                description: Leave Docker's C(live-restore) on, so that containers survive its restarts.
+                  Needs the bundled runtime.
+                default: true
               settings:
                 type: dict
                 description: 'Settings for the agents'' daemon.json, under Docker''s own keys. Example:

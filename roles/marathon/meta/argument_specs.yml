@@ -39,60 +39,60 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 3 for a new cluster.
+            description: 'Only for a cluster that an earlier release set up with other defaults: C(3) agrees
+              to today''s. mesosctl says when it needs this key. Range: 1-3. Example: C(3).'
           secure:
             type: raw
             description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
               them on in a running cluster. Until it has finished, it sets this key to C(moving): passwords
-              and TLS are then accepted, but not required. Default from edition 1 on: C(true).'
-            default: false
+              and TLS are then accepted, but not required.'
+            default: true
           hardening:
             type: dict
-            description: Restrictions that could affect existing apps, scripts or dashboards; C(mesosctl
-              check) lists those that are off.
+            description: Restrictions for tasks, users and the masters' SSH key; C(mesosctl check) lists
+              those that are off.
             options:
               admin_credentials:
                 type: list
                 description: 'The principals of C(mesos.authentication.credentials) that are administrators.
-                  The others may only register and run tasks. Default from edition 1 on: C([]). Example:
-                  C([alice]).'
+                  The others may only register and run tasks. Example: C([alice]).'
               protect_zookeeper_root:
                 type: bool
-                description: 'Only Mesos and Marathon can create top-level znodes in a secured cluster.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Only Mesos and Marathon can create top-level znodes in a secured cluster.
+                default: true
               restrict_node_key:
                 type: bool
-                description: 'Restrict the SSH key with which the masters log in to other hosts, so that
-                  it can only start and stop masters and agents. Default from edition 1 on: C(true).'
-                default: false
+                description: Restrict the SSH key with which the masters log in to other hosts, so that
+                  it can only start and stop masters and agents.
+                default: true
               task_user:
                 type: str
                 description: 'The Unix account for commands and pods that set no C(user). mesosctl creates
-                  it on the agents. Without this key, they run as root. Default from edition 1 on: C(mesos-task).
-                  Example: C(mesos-task).'
+                  it on the agents. With C(null), they run as root. Example: C(mesos-task).'
+                default: mesos-task
               group_users:
                 type: bool
-                description: 'Give each top-level group of apps a Unix account of its own, such as mesos-task-shop
-                  for /shop. Default from edition 1 on: C(true).'
-                default: false
+                description: Give each top-level group of apps a Unix account of its own, such as mesos-task-shop
+                  for /shop.
+                default: true
               protect_monitoring:
                 type: bool
-                description: 'Prometheus and the node exporters of a secured cluster need TLS and a login.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Prometheus and the node exporters of a secured cluster need TLS and a login.
+                default: true
               no_new_privileges:
                 type: bool
-                description: 'Tasks of C(task_user) and of the groups'' accounts cannot use setuid programs,
-                  such as sudo, crontab and at. Default from edition 1 on: C(true).'
+                description: Tasks of C(task_user) and of the groups' accounts cannot use setuid programs,
+                  such as sudo, crontab and at.
+                default: true
               private_directories:
                 type: bool
-                description: 'Make persistent volumes and the services'' logs unreadable for other Unix
-                  accounts. Default from edition 1 on: C(true).'
+                description: Make persistent volumes and the services' logs unreadable for other Unix accounts.
+                default: true
               private_images:
                 type: bool
-                description: 'Keep a private image that an app pulled with its own credentials from apps
-                  of other groups. They must pull it themselves. Default from edition 1 on: C(true).'
+                description: Keep a private image that an app pulled with its own credentials from apps
+                  of other groups. They must pull it themselves.
+                default: true
           ssh_keys:
             type: dict
             description: Which of its own SSH keys mesosctl installs on the hosts.
@@ -122,12 +122,14 @@ argument_specs:
             options:
               pull_latest:
                 type: bool
-                description: 'Pull an image with the tag C(latest), or without a tag, again when a user
-                  deploys or restarts its app. Default from edition 3 on: C(true).'
+                description: Pull an image with the tag C(latest), or without a tag, again when a user deploys
+                  or restarts its app.
+                default: true
               volume_grace_period:
                 type: str
                 description: 'How long an app with a persistent volume may take to stop, unless it sets
-                  C(taskKillGracePeriodSeconds). Default from edition 3 on: C("60secs"). Example: C(60secs).'
+                  C(taskKillGracePeriodSeconds). Example: C(60secs).'
+                default: 60secs
           limits:
             type: dict
             description: Limits on the open files and processes of the cluster's services.
@@ -267,14 +269,13 @@ argument_specs:
                   Example: C(/usr/lib64/libmesos.so).'
               secrets:
                 type: bool
-                description: 'Store the secrets of apps (C(mesosctl secret)). Needs the bundled Marathon.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Store the secrets of apps (C(mesosctl secret)). Needs the bundled Marathon.
+                default: true
               flags:
                 type: dict
                 description: 'Further flags of Marathon, without dashes. Give a flag that takes no value
-                  an empty one. Write a password as env:NAME or file:PATH. Example: C({task_launch_timeout:
-                  300000}).'
+                  an empty one. Write a password as env:NAME or file:PATH. C(null) removes a default flag.
+                  Example: C({task_launch_timeout: 300000}).'
               limits:
                 type: dict
                 description: 'Overrides the limits on the size and number of apps, pods and jobs, which

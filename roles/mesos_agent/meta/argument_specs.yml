@@ -38,60 +38,60 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 3 for a new cluster.
+            description: 'Only for a cluster that an earlier release set up with other defaults: C(3) agrees
+              to today''s. mesosctl says when it needs this key. Range: 1-3. Example: C(3).'
           secure:
             type: raw
             description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
               them on in a running cluster. Until it has finished, it sets this key to C(moving): passwords
-              and TLS are then accepted, but not required. Default from edition 1 on: C(true).'
-            default: false
+              and TLS are then accepted, but not required.'
+            default: true
           hardening:
             type: dict
-            description: Restrictions that could affect existing apps, scripts or dashboards; C(mesosctl
-              check) lists those that are off.
+            description: Restrictions for tasks, users and the masters' SSH key; C(mesosctl check) lists
+              those that are off.
             options:
               admin_credentials:
                 type: list
                 description: 'The principals of C(mesos.authentication.credentials) that are administrators.
-                  The others may only register and run tasks. Default from edition 1 on: C([]). Example:
-                  C([alice]).'
+                  The others may only register and run tasks. Example: C([alice]).'
               protect_zookeeper_root:
                 type: bool
-                description: 'Only Mesos and Marathon can create top-level znodes in a secured cluster.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Only Mesos and Marathon can create top-level znodes in a secured cluster.
+                default: true
               restrict_node_key:
                 type: bool
-                description: 'Restrict the SSH key with which the masters log in to other hosts, so that
-                  it can only start and stop masters and agents. Default from edition 1 on: C(true).'
-                default: false
+                description: Restrict the SSH key with which the masters log in to other hosts, so that
+                  it can only start and stop masters and agents.
+                default: true
               task_user:
                 type: str
                 description: 'The Unix account for commands and pods that set no C(user). mesosctl creates
-                  it on the agents. Without this key, they run as root. Default from edition 1 on: C(mesos-task).
-                  Example: C(mesos-task).'
+                  it on the agents. With C(null), they run as root. Example: C(mesos-task).'
+                default: mesos-task
               group_users:
                 type: bool
-                description: 'Give each top-level group of apps a Unix account of its own, such as mesos-task-shop
-                  for /shop. Default from edition 1 on: C(true).'
-                default: false
+                description: Give each top-level group of apps a Unix account of its own, such as mesos-task-shop
+                  for /shop.
+                default: true
               protect_monitoring:
                 type: bool
-                description: 'Prometheus and the node exporters of a secured cluster need TLS and a login.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Prometheus and the node exporters of a secured cluster need TLS and a login.
+                default: true
               no_new_privileges:
                 type: bool
-                description: 'Tasks of C(task_user) and of the groups'' accounts cannot use setuid programs,
-                  such as sudo, crontab and at. Default from edition 1 on: C(true).'
+                description: Tasks of C(task_user) and of the groups' accounts cannot use setuid programs,
+                  such as sudo, crontab and at.
+                default: true
               private_directories:
                 type: bool
-                description: 'Make persistent volumes and the services'' logs unreadable for other Unix
-                  accounts. Default from edition 1 on: C(true).'
+                description: Make persistent volumes and the services' logs unreadable for other Unix accounts.
+                default: true
               private_images:
                 type: bool
-                description: 'Keep a private image that an app pulled with its own credentials from apps
-                  of other groups. They must pull it themselves. Default from edition 1 on: C(true).'
+                description: Keep a private image that an app pulled with its own credentials from apps
+                  of other groups. They must pull it themselves.
+                default: true
           ssh_keys:
             type: dict
             description: Which of its own SSH keys mesosctl installs on the hosts.
@@ -106,13 +106,12 @@ argument_specs:
               Example: C({databases: {hosts: [a1, a2], zone: fra-1}, a3: {work_dir: /srv/mesos}}).'
           firewall:
             type: str
-            description: 'C(managed) opens the cluster''s ports where firewalld or ufw is active, but never
-              enables them. It also allows the rules for C(task_ports.private). Default from edition 1 on:
-              C(managed).'
+            description: C(managed) opens the cluster's ports where firewalld or ufw is active, but never
+              enables them. It also allows the rules for C(task_ports.private).
             choices:
               - managed
               - unmanaged
-            default: unmanaged
+            default: managed
           task_ports:
             type: dict
             description: Who may connect to the ports that the agents offer to tasks.
@@ -121,7 +120,8 @@ argument_specs:
                 type: raw
                 description: 'On agents with a public address, admit only the cluster''s hosts and private
                   networks to the tasks'' ports. C(always) does that on every agent. Needs C(firewall: managed).
-                  Default from edition 3 on: C(true). Example: C(true).'
+                  Example: C(true).'
+                default: true
               allowed_networks:
                 type: list
                 description: 'Further networks or addresses that may connect to private task ports. Example:
@@ -144,27 +144,29 @@ argument_specs:
           volume_retention:
             type: str
             description: 'How long agents keep a destroyed persistent volume in their trash, for C(mesosctl
-              volume restore). Default from edition 1 on: C("7days"). Example: C(7days).'
+              volume restore). Example: C(7days).'
+            default: 7days
           tasks:
             type: dict
             description: Keeps tasks from exhausting the processors, memory and disks of the bundled agents.
             options:
               enforce_mem:
                 type: bool
-                description: 'Kill a task that uses more than its C(mem), as Docker always does. Default
-                  from edition 1 on: C(true).'
+                description: Kill a task that uses more than its C(mem), as Docker always does.
+                default: true
               enforce_cpus:
                 type: bool
-                description: 'On a busy host, give each task CPU time in proportion to its C(cpus). Also
-                  enforce C(resourceLimits.cpus), with or without Docker. Default from edition 2 on: C(true).'
+                description: On a busy host, give each task CPU time in proportion to its C(cpus). Also
+                  enforce C(resourceLimits.cpus), with or without Docker.
+                default: true
               limit_swap:
                 type: bool
-                description: 'Let a task use no more swap than its memory limit, as Docker always does.
-                  Default from edition 2 on: C(true).'
+                description: Let a task use no more swap than its memory limit, as Docker always does.
+                default: true
               log_size:
                 type: str
-                description: 'Rotate each log of a task at this size. 0B: never. Default from edition 1
-                  on: C("10MB"). Example: C(10MB).'
+                description: 'Rotate each log of a task at this size. 0B: never. Example: C(10MB).'
+                default: 10MB
               log_files:
                 type: int
                 description: 'Number of files to keep per log, including the current one. Range: 1-1000.'
@@ -172,37 +174,42 @@ argument_specs:
               image_retention:
                 type: str
                 description: 'Remove Docker images that an agent pulled, once unused for this long, unless
-                  an app needs them. 0secs: never. Default from edition 1 on: C("7days"). Example: C(7days).'
+                  an app needs them. 0secs: never. Example: C(7days).'
+                default: 7days
               process_limit:
                 type: int
                 description: 'The most processes and threads that a task may have. 0: no limit. Range: 0-4194304.
-                  Default from edition 1 on: C(4096). Example: C(4096).'
+                  Example: C(4096).'
+                default: 4096
               check_ports:
                 type: bool
-                description: 'Fail a task before it starts if another program already listens on one of
-                  its ports. Default from edition 1 on: C(true).'
+                description: Fail a task before it starts if another program already listens on one of its
+                  ports.
+                default: true
               pull_latest:
                 type: bool
-                description: 'Pull an image with the tag C(latest), or without a tag, again when a user
-                  deploys or restarts its app. Default from edition 3 on: C(true).'
+                description: Pull an image with the tag C(latest), or without a tag, again when a user deploys
+                  or restarts its app.
+                default: true
               volume_grace_period:
                 type: str
                 description: 'How long an app with a persistent volume may take to stop, unless it sets
-                  C(taskKillGracePeriodSeconds). Default from edition 3 on: C("60secs"). Example: C(60secs).'
+                  C(taskKillGracePeriodSeconds). Example: C(60secs).'
+                default: 60secs
               reserve_server_memory:
                 type: bool
-                description: 'An agent that shares its host with servers, such as ZooKeeper or a master,
-                  does not offer the memory that they need. An amount of C(mem) in the agent''s C(resources)
-                  wins. Default from edition 3 on: C(true).'
+                description: An agent that shares its host with servers, such as ZooKeeper or a master,
+                  does not offer the memory that they need. An amount of C(mem) in the agent's C(resources)
+                  wins.
+                default: true
           names:
             type: dict
             description: DNS names such as web-shop.marathon.mesos, and VIPs, for the tasks on every agent.
             options:
               enabled:
                 type: bool
-                description: 'Give tasks DNS names and VIPs. This runs unbound and HAProxy on every agent.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Give tasks DNS names and VIPs. This runs unbound and HAProxy on every agent.
+                default: true
               network:
                 type: str
                 description: 'The network from which the DNS resolver and the VIPs get their addresses.
@@ -283,8 +290,9 @@ argument_specs:
                 default: /mesos
               quick_detection:
                 type: bool
-                description: 'Replace the tasks of a lost host within seconds. Timers in C(master.flags)
-                  win. Needs the bundled runtime. Default from edition 2 on: C(true).'
+                description: Replace the tasks of a lost host within seconds. Timers in C(master.flags)
+                  win. Needs the bundled runtime.
+                default: true
               master:
                 type: dict
                 description: The program of the masters, mesos-master.

@@ -34,13 +34,14 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 3 for a new cluster.
+            description: 'Only for a cluster that an earlier release set up with other defaults: C(3) agrees
+              to today''s. mesosctl says when it needs this key. Range: 1-3. Example: C(3).'
           secure:
             type: raw
             description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
               them on in a running cluster. Until it has finished, it sets this key to C(moving): passwords
-              and TLS are then accepted, but not required. Default from edition 1 on: C(true).'
-            default: false
+              and TLS are then accepted, but not required.'
+            default: true
           ssh:
             type: dict
             description: How to reach the hosts and become root on them. A host's own C(ssh) wins, key by
@@ -183,24 +184,23 @@ argument_specs:
                   Implies C(strict_headers). Example: C([192.0.2.0/28]).'
               private_ports:
                 type: bool
-                description: 'Keep the service ports of a public app internal, unless a port''s own labels,
-                  such as HAPROXY_0_PORT, publish it. Default from edition 1 on: C(true).'
-                default: false
+                description: Keep the service ports of a public app internal, unless a port's own labels,
+                  such as HAPROXY_0_PORT, publish it.
+                default: true
               strict_headers:
                 type: bool
-                description: 'Remove Forwarded, X-Real-IP and all X-Forwarded- headers that clients send.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Remove Forwarded, X-Real-IP and all X-Forwarded- headers that clients send.
+                default: true
               strict_paths:
                 type: bool
                 description: 'Match HAPROXY_n_PATH by whole path segments: /api then matches /api/users,
-                  but neither /api.js nor /api/../admin. Default from edition 1 on: C(true).'
-                default: false
+                  but neither /api.js nor /api/../admin.'
+                default: true
               cookie_per_app:
                 type: bool
-                description: 'Give each app with sticky sessions its own cookie, so that several such apps
-                  can share a host name. Default from edition 1 on: C(true).'
-                default: false
+                description: Give each app with sticky sessions its own cookie, so that several such apps
+                  can share a host name.
+                default: true
       mesosctl_host:
         type: dict
         description: The settings of one host.

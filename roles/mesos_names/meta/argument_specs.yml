@@ -33,13 +33,14 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 3 for a new cluster.
+            description: 'Only for a cluster that an earlier release set up with other defaults: C(3) agrees
+              to today''s. mesosctl says when it needs this key. Range: 1-3. Example: C(3).'
           secure:
             type: raw
             description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
               them on in a running cluster. Until it has finished, it sets this key to C(moving): passwords
-              and TLS are then accepted, but not required. Default from edition 1 on: C(true).'
-            default: false
+              and TLS are then accepted, but not required.'
+            default: true
           ssh_keys:
             type: dict
             description: Which of its own SSH keys mesosctl installs on the hosts.
@@ -61,9 +62,8 @@ argument_specs:
             options:
               enabled:
                 type: bool
-                description: 'Give tasks DNS names and VIPs. This runs unbound and HAProxy on every agent.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Give tasks DNS names and VIPs. This runs unbound and HAProxy on every agent.
+                default: true
               network:
                 type: str
                 description: 'The network from which the DNS resolver and the VIPs get their addresses.

@@ -34,23 +34,23 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 3 for a new cluster.
+            description: 'Only for a cluster that an earlier release set up with other defaults: C(3) agrees
+              to today''s. mesosctl says when it needs this key. Range: 1-3. Example: C(3).'
           secure:
             type: raw
             description: 'Passwords and TLS for all services, made by mesosctl; C(mesosctl secure) turns
               them on in a running cluster. Until it has finished, it sets this key to C(moving): passwords
-              and TLS are then accepted, but not required. Default from edition 1 on: C(true).'
-            default: false
+              and TLS are then accepted, but not required.'
+            default: true
           hardening:
             type: dict
-            description: Restrictions that could affect existing apps, scripts or dashboards; C(mesosctl
-              check) lists those that are off.
+            description: Restrictions for tasks, users and the masters' SSH key; C(mesosctl check) lists
+              those that are off.
             options:
               protect_monitoring:
                 type: bool
-                description: 'Prometheus and the node exporters of a secured cluster need TLS and a login.
-                  Default from edition 1 on: C(true).'
-                default: false
+                description: Prometheus and the node exporters of a secured cluster need TLS and a login.
+                default: true
           ssh_keys:
             type: dict
             description: Which of its own SSH keys mesosctl installs on the hosts.

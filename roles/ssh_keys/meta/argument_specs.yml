@@ -31,17 +31,18 @@ argument_specs:
             default: mesos
           defaults:
             type: int
-            description: Edition of the defaults. Set it to 3 for a new cluster.
+            description: 'Only for a cluster that an earlier release set up with other defaults: C(3) agrees
+              to today''s. mesosctl says when it needs this key. Range: 1-3. Example: C(3).'
           hardening:
             type: dict
-            description: Restrictions that could affect existing apps, scripts or dashboards; C(mesosctl
-              check) lists those that are off.
+            description: Restrictions for tasks, users and the masters' SSH key; C(mesosctl check) lists
+              those that are off.
             options:
               restrict_node_key:
                 type: bool
-                description: 'Restrict the SSH key with which the masters log in to other hosts, so that
-                  it can only start and stop masters and agents. Default from edition 1 on: C(true).'
-                default: false
+                description: Restrict the SSH key with which the masters log in to other hosts, so that
+                  it can only start and stop masters and agents.
+                default: true
           ssh:
             type: dict
             description: How to reach the hosts and become root on them. A host's own C(ssh) wins, key by

@@ -13,8 +13,9 @@ from mesosctl.operations.dependents import after, listing
 from mesosctl.security import vault
 from mesosctl.tasks import components
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 secure: true
 hosts:
@@ -26,7 +27,7 @@ hosts:
 marathon: {secrets: true}
 names: {enabled: true}
 ingress: {domains: ["*.apps.example"]}
-"""
+""")
 VERSION = "2026-01-01T00:00:00.000Z"
 
 

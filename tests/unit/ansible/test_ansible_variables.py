@@ -69,7 +69,8 @@ def test_messages_name_the_variable(settings: object, changes: dict[str, dict[st
 
 
 def test_the_same_cluster_as_an_inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    settings = {"proxy": {"http": "http://192.0.2.9:3128", "username": "me", "password": "s3cret"}}
+    # With `secure`, each reading would give the hosts other certificates.
+    settings = {"secure": False, "proxy": {"http": "http://192.0.2.9:3128", "username": "me", "password": "s3cret"}}
     text = export_inventory(settings, GROUPS, HOSTS, tmp_path, target=tmp_path).text
     assert "s3cret" not in text
     (tmp_path / "mesosctl.yaml").write_text(text)
@@ -80,12 +81,10 @@ def test_the_same_cluster_as_an_inventory(tmp_path: Path, monkeypatch: pytest.Mo
     assert cluster.proxy.password.value == "s3cret"
 
 
-def test_the_edition_of_the_defaults_applies_and_is_exported(tmp_path: Path) -> None:
-    assert read({}).cluster.vault is None
-    (tmp_path / "mesosctl.yaml").write_text(
-        export_inventory({"defaults": 1}, GROUPS, HOSTS, tmp_path, target=tmp_path).text
-    )
-    for cluster in (read({"defaults": 1}).cluster, load_inventory(tmp_path / "mesosctl.yaml")):
+def test_the_defaults_apply_to_the_variables_and_to_their_export(tmp_path: Path) -> None:
+    assert read({"secure": False}).cluster.vault is None
+    (tmp_path / "mesosctl.yaml").write_text(export_inventory({}, GROUPS, HOSTS, tmp_path, target=tmp_path).text)
+    for cluster in (read({}).cluster, load_inventory(tmp_path / "mesosctl.yaml")):
         assert cluster.vault
         assert cluster.volume_retention
 

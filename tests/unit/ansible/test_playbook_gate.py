@@ -29,6 +29,7 @@ from mesosctl.tasks import safety_checks
 from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.safety_checks import zookeeper_members
 from tests.helpers.toolkit.refusing_checks import DANGER
+from tests.helpers.toolkit.without_defaults import add_settings
 from tests.unit.ansible.playbook_runs import INVENTORY, ROLES, first_tasks, playbook
 from tests.unit.operations.every_operation import cluster, control_machine, hosts, master
 
@@ -209,7 +210,7 @@ def test_servers_with_different_settings_get_the_same_record(playbook, hosts):
 
 @pytest.mark.parametrize(("refusing", "starts"), [(["m2"], False), ([], True)])
 def test_a_new_agent_is_not_started_while_a_master_would_refuse_it(refusing, starts, playbook, hosts, monkeypatch):
-    INVENTORY.write_text(f"{INVENTORY.read_text()}secure: true\n")
+    add_settings("secure: true")
     monkeypatch.setattr(masters, "find_masters_without_login", lambda context, agent: refusing)
     run = playbook(limit=["a1"])
 
@@ -266,18 +267,6 @@ def test_a_default_that_one_host_cannot_have_is_left_out_only_there(playbook, ho
     run.task("192.0.2.3", ["limits"])
     assert any(warning.startswith("left out on 192.0.2.2") for warning in run.warnings)
     assert [host.name for host in load_inventory(INVENTORY).with_role(Role.NAMES)] == ["192.0.2.3"]
-
-
-@pytest.mark.parametrize("check_mode", [False, True])
-@pytest.mark.parametrize(("other_agent", "edition"), [(make_typical_facts("debian"), 3), (WITH_VOLUME, 1)])
-def test_all_hosts_decide_on_the_edition_even_with_a_limit(other_agent, edition, check_mode, playbook, hosts):
-    INVENTORY.write_text(LISTS)
-    hosts["192.0.2.3"].facts = other_agent
-
-    admission = playbook(limit=["192.0.2.1"], check=check_mode).gate.get_admission()
-
-    assert admission.cluster.defaults == edition
-    assert ("defaults: 3" in INVENTORY.read_text()) is (edition == 3 and not check_mode)
 
 
 def test_the_memory_of_a_run_is_unreadable_on_disk(tmp_path: Path):

@@ -95,13 +95,13 @@ def test_an_agent_that_gives_no_report_is_not_taken_for_an_empty_one(tmp_path: P
     ("change", "flag", "severities", "warnings"),
     [
         (("", ""), "7days", ["ok"], 0),
-        (("defaults: 3", ""), None, ["warning"], 0),
+        (("name: c", "name: c\nvolume_retention: null"), None, ["warning"], 0),
         (("name: c", "name: c\nvolume_retention: 0secs"), "0secs", ["ok"], 0),
         (("name: c", "name: c\ndistribution: preinstalled"), None, [], 0),
         (("name: c", "name: c\ndistribution: preinstalled\nvolume_retention: 7days"), None, [], 1),
     ],
 )
-def test_init_turns_the_trash_on_and_check_suggests_it_to_others(
+def test_the_trash_is_on_by_default_and_check_suggests_it_to_others(
     tmp_path: Path, change: tuple[str, str], flag: str | None, severities: list[str], warnings: int
 ) -> None:
     text = (

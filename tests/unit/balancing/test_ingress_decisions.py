@@ -167,13 +167,16 @@ def test_an_inventory_with_a_certificate_that_haproxy_refuses_is_invalid(tmp_pat
     assert "is signed with SHA1 (CN=old.example)" in problems(chain_signed_with_sha1("old.example", tmp_path))
 
 
+LENIENT = "private_ports: false, strict_headers: false, strict_paths: false, cookie_per_app: false"
+
+
 @pytest.mark.parametrize(
     ("inventory", "policy"),
     [
-        ("", IngressPolicy()),
-        ("defaults: 1", IngressPolicy(private_ports=True, strict_headers=True, strict_paths=True, cookie_per_app=True)),
+        (f"ingress: {{{LENIENT}}}", IngressPolicy()),
+        ("", IngressPolicy(private_ports=True, strict_headers=True, strict_paths=True, cookie_per_app=True)),
         (
-            "ingress: {trusted_proxies: [192.0.2.0/28]}",
+            f"ingress: {{{LENIENT}, trusted_proxies: [192.0.2.0/28]}}",
             IngressPolicy(trusted_proxies=("192.0.2.0/28",), strict_headers=True),
         ),
     ],

@@ -16,15 +16,16 @@ import pytest
 
 from mesosctl.cli import main
 from mesosctl.errors import ExitCode
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 hosts:
   m1: {address: 10.0.0.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   m2: {address: 10.0.0.2, roles: [zookeeper, master, marathon], zookeeper_id: 2}
   m3: {address: 10.0.0.3, roles: [zookeeper, master, marathon], zookeeper_id: 3}
   a1: {address: 10.0.0.4, roles: [agent]}
-"""
+""")
 LOGINS: Counter[tuple[str, str]] = Counter()
 """How often the running command has logged in to each fake host, by the host's name and its entry."""
 HEAVY = {"paramiko", "fabric", "rich", "jinja2", "cryptography", "msgspec"}

@@ -30,6 +30,7 @@ from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION
 from tests.helpers.runtime.app_server import serving
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.without_defaults import add_settings
 from tests.unit.cli.command_line import INVENTORY, PHRASE, SECRET
 from tests.unit.operations.agents import AGENT
 
@@ -148,7 +149,7 @@ def test_drains_are_audited(action, error, code, result, document, master):
 
 @pytest.mark.parametrize("line", ["app list", "drain a1 -n"])
 def test_a_control_machine_without_the_passwords_is_told_where_they_are(line, cli, writes):
-    Path("inventory.yaml").write_text(INVENTORY + "secure: true\n")
+    add_settings("secure: true")
     assert "state import FILE" in cli(line, 1).err
 
 
@@ -266,7 +267,7 @@ def test_a_dry_run_of_lab_only_looks(words, cli, monkeypatch):
 
 
 def test_plan_warns_of_a_misspelt_resource(cli, writes):
-    Path("inventory.yaml").write_text(INVENTORY + "mesos: {agent: {resources: {cpu: 2}}}\n")
+    add_settings("mesos: {agent: {resources: {cpu: 2}}}")
     assert "did you mean cpus?" in cli("plan", 2).err
 
 

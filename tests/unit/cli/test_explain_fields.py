@@ -75,10 +75,10 @@ def test_a_name_is_found_as_people_type_it(typed, meant):
     assert find_best(typed) == [meant]
 
 
-def test_an_inventory_key_shows_the_defaults_of_the_editions():
+def test_an_inventory_key_shows_its_default():
     text = " ".join(explain("enforce_mem").split())
     assert text.startswith("tasks.enforce_mem (a key of the inventory)")
-    assert "Default: edition 1: `true`." in text
+    assert "Default: `true`" in text
     assert "tasks:\n      enforce_mem: true" in explain("enforce_mem")
 
 

@@ -8,9 +8,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.inspection.check.all_checks import check_volume_trash
-from mesosctl.inspection.check.defaults import check_edition
-from mesosctl.inspection.check.security import check_security
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.access import agent_logins
 from mesosctl.operations.parts import package_removals
@@ -18,6 +15,7 @@ from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import safety_checks
 from mesosctl.transport.host_key_scan import State
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.without_defaults import add_settings
 
 SERVERS = ["m1", "m2", "m3"]
 
@@ -166,19 +164,6 @@ def test_the_checks_and_the_run_share_one_simulated_installation(mesosctl, hosts
     assert len(simulate.call_args_list) == len(hosts)
 
 
-def test_the_advice_on_defaults_comes_first_and_replaces_the_warnings_that_it_resolves(mesosctl, hosts, questions):
-    inventory = Path("inventory.yaml")
-    inventory.write_text(inventory.read_text() + "secure: true\nhardening: {private_images: false}\n")
-    cluster = load_inventory(inventory)
-    hosts.check_results = [*check_security(cluster, {}), *check_volume_trash(cluster), *check_edition(cluster, {})]
-
-    said = " ".join(mesosctl("bootstrap").err.split())
-    assert re.findall(r"\[([a-z-]+)\] →", said) == ["defaults", "hardening-keys"]
-    assert re.search(r"causes \d+ more warnings \(hardening-keys, volume-trash\)", said)
-    assert "add `defaults: 3`" in said
-    assert "private images" in said
-
-
 def test_a_change_of_selinux_is_announced_even_without_a_plan(mesosctl, hosts):
     assert "SELinux" not in mesosctl("bootstrap --yes").err
     for name in ("m1", "m2"):
@@ -207,7 +192,7 @@ def test_masters_outside_the_limit_get_no_logins_from_a_run_that_is_refused(meso
     monkeypatch.setattr(
         safety_checks, "run_checks", lambda *_, **__: [Problem("danger", ("a1",), "data is lost", "do not")]
     )
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    add_settings("secure: true")
     assert "[danger]" in mesosctl("bootstrap --yes --limit a1", 4).err
     assert hosts.written == []
 
@@ -230,12 +215,11 @@ def test_the_first_bootstrap_of_an_open_cluster_says_who_will_be_root(line, code
     said = mesosctl(line, code).err
     assert said.count(AS_ROOT) == 1
     assert re.search(r"anyone who can connect to port 5050 .*, 5051 .* or 8080 ", said)
-    assert "add `defaults: 3` and `secure: true`" in said
+    assert "set `secure: true` in the inventory" in said
 
 
 def test_the_advice_of_that_warning_closes_the_cluster(mesosctl, hosts):
-    inventory = Path("inventory.yaml")
-    inventory.write_text(inventory.read_text() + "defaults: 1\nsecure: true\n")
+    add_settings("secure: true")
     assert AS_ROOT not in mesosctl("plan", 2).err
 
 

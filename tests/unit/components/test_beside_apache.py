@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from mesosctl.facts import make_typical_facts
-from mesosctl.inspection.check.defaults import check_ignored_secrets
+from mesosctl.inspection.check.defaults import check_defaults
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
 from mesosctl.resources.types import File
@@ -46,8 +46,8 @@ def test_both_run_from_the_bundled_release_if_asked_for():
 def test_another_marathon_has_neither():
     cluster = cluster_with(ASKED)
     (refusal,) = ingress.find_refusals(cluster, cluster.host("m"), OWN_MARATHON)
-    assert any(check_ignored_secrets(cluster, {"m": OWN_MARATHON}))
-    assert not any(check_ignored_secrets(cluster, {"m": DEBIAN}))
+    assert [result.severity for result in check_defaults(cluster, {"m": OWN_MARATHON})] == ["warning"]
+    assert [result.severity for result in check_defaults(cluster, {"m": DEBIAN})] == ["ok"]
     assert refusal.id == "ingress-system"
     assert "--secret_keys" not in written(marathon.resources(cluster, cluster.host("m"), OWN_MARATHON))
 

@@ -1,4 +1,4 @@
-"""Docker's live-restore stays on where the edition asks for it, and never against the operator."""
+"""Docker's live-restore stays on by default, and never against the operator."""
 
 import json
 import re
@@ -49,7 +49,7 @@ def test_other_hosts_do_not_get_it_and_lose_only_ours(other):
     assert declared.index(SETTING) < declared.index(f"file {live_restore.DROP_IN}")
 
 
-STATED, DEFAULT = "docker: {live_restore: true}", "defaults: 2"
+STATED, DEFAULT = "docker: {live_restore: true}", ""
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ def test_no_advice_to_restart_docker_is_silent_about_its_containers():
     ],
 )
 def test_the_note_about_an_unmanaged_file_depends_on_the_daemon_and_on_the_file(changes, advice):
-    text = "name: c\ndefaults: 2\nhosts: {h1: {address: 192.0.2.1, roles: [zookeeper, master, agent]}}\n"
+    text = "name: c\nsecure: false\nhosts: {h1: {address: 192.0.2.1, roles: [zookeeper, master, agent]}}\n"
     text += "unmanaged_files: [/etc/docker/daemon.json]"
     cluster = read_bytes(text.encode(), Path("inventory.yaml")).cluster
     facts = replace(make_typical_facts("debian"), docker_engine=replace(OURS, **changes))

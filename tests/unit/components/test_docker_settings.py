@@ -27,7 +27,7 @@ def declare(settings, more=""):
 
 
 def test_values_keep_their_types_and_a_host_overrides_the_cluster():
-    own = "defaults: 2\nhost_settings: {h1: {docker_settings: {debug: null, mtu: 1300}}}"
+    own = "host_settings: {h1: {docker_settings: {debug: null, mtu: 1300}}}"
     agent = make_agent(declare("debug: true, mtu: 1400, group: '7', log-opts: {max-file: 3}", own))
     assert list_written(*agent) == [{"live-restore": True, "mtu": 1300, "group": "7", "log-opts": {"max-file": "3"}}]
 
@@ -104,7 +104,7 @@ def test_an_edit_and_its_reversal_leave_the_text_as_it_was(text):
 
 def test_the_settings_of_a_recorded_host_can_be_put_back_into_an_inventory():
     hosts = {"h1": {"docker_settings": {"mtu": 1400, "debug": True, "group": "7", "dns": None}}}
-    text = Document(b"defaults: 2\n").with_key(("host_settings",), hosts, format_flow(hosts)).data.decode()
+    text = Document(b"selinux: disabled\n").with_key(("host_settings",), hosts, format_flow(hosts)).data.decode()
     assert read_inventory(text).cluster.hosts[0].docker_settings == hosts["h1"]["docker_settings"]
 
 
@@ -113,7 +113,7 @@ def test_the_settings_of_a_recorded_host_can_be_put_back_into_an_inventory():
     [("max-size: 1.5g", "", 1), ("max-file: 3", "tasks: {log_size: 0B}", 0), ("tag: a", "", 0)],
 )
 def test_log_limits_that_tasks_do_not_get_cause_a_warning(options, more, count):
-    loaded = read_inventory(declare(f"log-opts: {{{options}}}", f"defaults: 3\n{more}"))
+    loaded = read_inventory(declare(f"log-opts: {{{options}}}", more))
     assert not loaded.errors
     assert sum("tasks.log_size" in problem.expected for problem in loaded.problems) == count
 

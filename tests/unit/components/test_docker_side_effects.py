@@ -62,7 +62,7 @@ def test_a_harmful_reload_is_avoided_or_announced(version, declared, facts, rest
 
 
 def test_daemon_json_precedes_every_package_of_a_new_host():
-    cluster, host, facts = make_agent("defaults: 3\nsecure: false")
+    cluster, host, facts = make_agent("")
     stage = replace(tasks.get_stage("packages"), components=("balancers", "tools", "docker"))
     first, *_ = tasks.resources_of(stage, cluster, host, replace(facts, docker_engine=DockerFacts()))
     assert first.id == "live-restore in /etc/docker/daemon.json"

@@ -44,7 +44,6 @@ KINDS = ("files", "account", "packages", "service")
 
 EVERYTHING = """
 name: everything
-defaults: 3
 secure: true
 hosts:
   h1: {address: 192.0.2.1, roles: [zookeeper, master, marathon, agent, ingress, monitoring]}

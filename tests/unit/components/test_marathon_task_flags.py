@@ -19,10 +19,10 @@ HOSTS = "name: c\nsecure: false\nhosts:\n  h1: {address: 10.0.0.1, roles: [zooke
 @pytest.mark.parametrize(
     ("keys", "pull_latest", "grace_seconds"),
     [
-        ("defaults: 2", False, None),
-        ("defaults: 3", True, 60),
-        ("defaults: 2\ntasks: {pull_latest: true, volume_grace_period: 2mins}", True, 120),
-        ("defaults: 3\ntasks: {pull_latest: false, volume_grace_period: 3secs}", False, 3),
+        ("tasks: {pull_latest: null, volume_grace_period: null}", False, None),
+        ("", True, 60),
+        ("tasks: {pull_latest: true, volume_grace_period: 2mins}", True, 120),
+        ("tasks: {pull_latest: false, volume_grace_period: 3secs}", False, 3),
     ],
 )
 def test_the_keys_become_options(keys: str, pull_latest: bool, grace_seconds: float | None) -> None:

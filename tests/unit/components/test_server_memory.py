@@ -26,6 +26,7 @@ from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.status import HostStatus
 
 EVERYTHING = "zookeeper, master, marathon, agent, ingress"
+NO_RESERVE = "tasks: {reserve_server_memory: null}"
 TUTORIAL_MB = 4 * 64
 """The tutorial's two instances, and their replacements during a release."""
 
@@ -40,15 +41,15 @@ def cluster_of(more: str) -> Cluster:
 @pytest.mark.parametrize(
     ("more", "host", "reserve"),
     [
-        ("defaults: 3", "h1", "2912MB"),
-        ("defaults: 3\nzookeeper: {heap: 1024}", "h1", "3552MB"),
-        ("defaults: 2\ntasks: {reserve_server_memory: true}", "h1", "2912MB"),
-        ("defaults: 3", "h2", None),
-        ("defaults: 2", "h1", None),
-        ("defaults: 3\ntasks: {reserve_server_memory: false}", "h1", None),
-        ("defaults: 3\nmesos: {agent: {resources: {mem: 3000}}}", "h1", None),
-        ("defaults: 3\nmesos: {agent: {flags: {reconfiguration_policy: additive}}}", "h1", None),
-        ("defaults: 3\ndistribution: preinstalled", "h1", None),
+        ("", "h1", "2912MB"),
+        ("zookeeper: {heap: 1024}", "h1", "3552MB"),
+        ("tasks: {reserve_server_memory: true}", "h1", "2912MB"),
+        ("", "h2", None),
+        (NO_RESERVE, "h1", None),
+        ("tasks: {reserve_server_memory: false}", "h1", None),
+        ("mesos: {agent: {resources: {mem: 3000}}}", "h1", None),
+        ("mesos: {agent: {flags: {reconfiguration_policy: additive}}}", "h1", None),
+        ("distribution: preinstalled", "h1", None),
     ],
 )
 def test_only_an_agent_beside_servers_gets_a_reserve(more: str, host: str, reserve: str | None) -> None:
@@ -77,8 +78,8 @@ def facts_of_running_agent(cluster: Cluster) -> Facts:
     )
 
 
-def test_a_change_of_the_edition_is_announced_and_needs_no_drain() -> None:
-    before, after = cluster_of("defaults: 2"), cluster_of("defaults: 3")
+def test_a_new_reserve_is_announced_and_needs_no_drain() -> None:
+    before, after = cluster_of(NO_RESERVE), cluster_of("")
     facts = facts_of_running_agent(before)
 
     assert find_agent_change(after, after.host("h1"), facts) is None
@@ -87,9 +88,9 @@ def test_a_change_of_the_edition_is_announced_and_needs_no_drain() -> None:
     assert len(agent.resources(after, after.host("h1"), facts_of_running_agent(after))) == 1, "only once"
 
 
-@pytest.mark.parametrize(("edition", "failures", "warnings"), [(2, 1, 0), (3, 0, 1)])
-def test_tasks_that_hold_the_reserve_are_only_a_warning(edition: int, failures: int, warnings: int) -> None:
-    cluster, probe, answer = cluster_of(f"defaults: {edition}"), agent.COMPONENT.probe, PrintedValues("n")
+@pytest.mark.parametrize(("more", "failures", "warnings"), [(NO_RESERVE, 1, 0), ("", 0, 1)])
+def test_tasks_that_hold_the_reserve_are_only_a_warning(more: str, failures: int, warnings: int) -> None:
+    cluster, probe, answer = cluster_of(more), agent.COMPONENT.probe, PrintedValues("n")
     if "tell reserves_memory yes" in probe.ask(cluster, cluster.host("h1")):
         answer.add_line("n reserves_memory yes")
     shortfall = SetAside(RESOURCE, "mem", "tasks need 2500 MB")
@@ -104,12 +105,12 @@ def test_tasks_that_hold_the_reserve_are_only_a_warning(edition: int, failures: 
 @pytest.mark.parametrize(
     ("more", "total", "advice"),
     [
-        ("defaults: 2", 4096, "set `tasks: {reserve_server_memory: true}` or `defaults: 3`"),
-        ("defaults: 3\ndistribution: preinstalled", 4096, "set `resources: {mem: 1280}` for this host"),
-        ("defaults: 2", 65536, ""),
-        ("defaults: 3", 4096, ""),
-        ("defaults: 2\ntasks: {reserve_server_memory: false}", 4096, ""),
-        ("defaults: 2\nmesos: {agent: {resources: {mem: 1000}}}", 4096, ""),
+        (NO_RESERVE, 4096, "set `tasks: {reserve_server_memory: true}`"),
+        ("distribution: preinstalled", 4096, "set `resources: {mem: 1280}` for this host"),
+        (NO_RESERVE, 65536, ""),
+        ("", 4096, ""),
+        ("tasks: {reserve_server_memory: false}", 4096, ""),
+        (f"{NO_RESERVE}\nmesos: {{agent: {{resources: {{mem: 1000}}}}}}", 4096, ""),
     ],
 )
 def test_check_warns_if_much_memory_is_promised_twice(more: str, total: int, advice: str) -> None:

@@ -45,7 +45,6 @@ HOSTS = [
 ]
 EVERYTHING = """
 name: everything
-defaults: 3
 secure: false
 hosts:
   h1: {address: 192.0.2.1, roles: [zookeeper, master, marathon, agent, ingress, monitoring]}

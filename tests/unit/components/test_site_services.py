@@ -17,7 +17,7 @@ ZONE = ("firewalld public (active)", "firewalld   target: default")
 
 def judge(address, *lines, more=""):
     """Return the refusals and the warnings for an agent whose scripts print these lines."""
-    text = f"name: c\ndefaults: 3\nmasters: [10.0.0.1]\nagents: [{address}]\n{more}"
+    text = f"name: c\nmasters: [10.0.0.1]\nagents: [{address}]\n{more}"
     loaded = read_bytes(text.encode(), Path("/nonexistent/inventory.yaml"), require_secrets=False)
     assert loaded.cluster, loaded.errors
     answer = PrintedValues("n")

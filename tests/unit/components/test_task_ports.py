@@ -23,9 +23,11 @@ from mesosctl.tasks.firewall import task_port_filter
 from mesosctl.tasks.firewall import task_port_policy as policy
 
 SERVICE = "service mesos-task-ports"
+NOT_PRIVATE = "task_ports: {private: null}"
+UNMANAGED = f"{NOT_PRIVATE}\nfirewall: unmanaged"
 
 
-def cluster_of(more: str = "defaults: 3", address: str = "203.0.113.5", agent: str = "roles: [agent]") -> Cluster:
+def cluster_of(more: str = "", address: str = "203.0.113.5", agent: str = "roles: [agent]") -> Cluster:
     text = (
         "name: c\nhosts:\n  m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon]}\n"
         f"  a1: {{address: '{address}', {agent}}}\n{more}\n"
@@ -66,11 +68,11 @@ def test_any_public_address_of_an_agent_counts(address: str, interface: str, is_
 
 def test_a_public_address_in_front_of_nat_counts_or_can_be_stated() -> None:
     assert SERVICE in resources_of(cluster_of(address="10.0.0.5", agent="roles: [agent], ssh: {address: 203.0.113.5}"))
-    assert SERVICE in resources_of(cluster_of("defaults: 3\ntask_ports: {private: always}", address="10.0.0.5"))
+    assert SERVICE in resources_of(cluster_of("task_ports: {private: always}", address="10.0.0.5"))
 
 
-@pytest.mark.parametrize("more", ["", "defaults: 2", "defaults: 3\ntask_ports: {private: false}"])
-def test_other_editions_get_nothing_and_lose_the_rules(more: str) -> None:
+@pytest.mark.parametrize("more", [UNMANAGED, NOT_PRIVATE, "task_ports: {private: false}"])
+def test_a_cluster_without_private_ports_gets_nothing_and_loses_the_rules(more: str) -> None:
     assert resources_of(cluster_of(more)) == {}
     assert list(resources_of(cluster_of(more), "task_port_rules ")) == [
         SERVICE,
@@ -92,7 +94,7 @@ def test_the_plan_says_who_is_admitted() -> None:
 
 
 def test_an_unmanaged_firewall_gets_only_a_note() -> None:
-    [note] = resources_of(cluster_of("defaults: 3\nfirewall: unmanaged")).values()
+    [note] = resources_of(cluster_of("firewall: unmanaged")).values()
 
     assert "31000-32000 are open to everybody" in note.check
     assert note.apply == ":"
@@ -118,12 +120,12 @@ def test_a_host_whose_address_is_unknown_gets_a_note() -> None:
 @pytest.mark.parametrize(
     ("more", "address", "advice"),
     [
-        ("defaults: 2", "203.0.113.5", "set `task_ports: {private: true}` or `defaults: 3`"),
-        ("", "203.0.113.5", "with `firewall: managed`"),
-        ("defaults: 3\nfirewall: unmanaged", "203.0.113.5", "block them in front of the host"),
-        ("defaults: 2", "10.0.0.5", None),
-        ("defaults: 3", "203.0.113.5", None),
-        ("defaults: 2\ntask_ports: {private: false}", "203.0.113.5", None),
+        (NOT_PRIVATE, "203.0.113.5", "set `task_ports: {private: true}`"),
+        (UNMANAGED, "203.0.113.5", "with `firewall: managed`"),
+        ("firewall: unmanaged", "203.0.113.5", "block them in front of the host"),
+        (NOT_PRIVATE, "10.0.0.5", None),
+        ("", "203.0.113.5", None),
+        ("task_ports: {private: false}", "203.0.113.5", None),
     ],
 )
 def test_check_warns_of_open_ports_unless_they_were_chosen(more: str, address: str, advice: str | None) -> None:
@@ -136,12 +138,12 @@ def test_check_warns_of_open_ports_unless_they_were_chosen(more: str, address: s
 @pytest.mark.parametrize(
     ("more", "address", "endpoint", "start"),
     [
-        ("defaults: 3", "203.0.113.5", "203.0.113.5:31007", "203.0.113.5:31007 admits only the cluster's hosts"),
-        ("defaults: 3", "2001:db8::5", "[2001:db8::5]:31007", "[2001:db8::5]:31007 admits only"),
-        ("defaults: 3\nfirewall: unmanaged", "203.0.113.5", "203.0.113.5:31007", "203.0.113.5:31007 is open"),
-        ("defaults: 3", "203.0.113.5", "203.0.113.5:80", ""),
-        ("defaults: 3", "10.0.0.5", "10.0.0.5:31007", ""),
-        ("defaults: 2", "203.0.113.5", "203.0.113.5:31007", ""),
+        ("", "203.0.113.5", "203.0.113.5:31007", "203.0.113.5:31007 admits only the cluster's hosts"),
+        ("", "2001:db8::5", "[2001:db8::5]:31007", "[2001:db8::5]:31007 admits only"),
+        ("firewall: unmanaged", "203.0.113.5", "203.0.113.5:31007", "203.0.113.5:31007 is open"),
+        ("", "203.0.113.5", "203.0.113.5:80", ""),
+        ("", "10.0.0.5", "10.0.0.5:31007", ""),
+        (NOT_PRIVATE, "203.0.113.5", "203.0.113.5:31007", ""),
     ],
 )
 def test_a_release_says_who_can_reach_a_public_address(more: str, address: str, endpoint: str, start: str) -> None:
@@ -151,9 +153,9 @@ def test_a_release_says_who_can_reach_a_public_address(more: str, address: str, 
     assert bool(note) is bool(start)
 
 
-@pytest.mark.parametrize(("edition", "is_bundled"), [(2, False), (3, True)])
-def test_a_bundle_has_nftables_in_case_an_agent_has_a_second_address(edition: int, is_bundled: bool) -> None:
+@pytest.mark.parametrize(("more", "is_bundled"), [(NOT_PRIVATE, False), ("", True)])
+def test_a_bundle_has_nftables_in_case_an_agent_has_a_second_address(more: str, is_bundled: bool) -> None:
     system = requirements.detect_system(make_typical_facts("debian"))
-    components = requirements.add_required_packages(cluster_of(f"defaults: {edition}", "10.0.0.5"), system).components
+    components = requirements.add_required_packages(cluster_of(more, "10.0.0.5"), system).components
 
     assert (("nftables",) in components.values()) is is_bundled

@@ -10,6 +10,7 @@ from __future__ import annotations
 import dataclasses
 import importlib
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -54,6 +55,13 @@ def described(resource: Resource) -> str:
     return " ".join([resource.id, *changed])
 
 
+def without_generated_secrets(text: str) -> str:
+    """Return the text with a placeholder for each certificate, key, password and hash, which differ in every run."""
+    text = re.sub(r"(?s)-----BEGIN ([A-Z ]+)-----.*?-----END \1-----", r"(\1)", text)
+    password = r"(?<![\w-])(?!MESOS_)(?=[\w-]*[A-Z])[\w-]{32}(?![\w-])"
+    return re.sub(password + r"|[0-9a-f]{32,}|[\w+/]{200,}=*", "(generated)", text)
+
+
 def tree(case: str, family: str) -> dict[str, str]:
     """Every golden file of a case and family, by its path below the case's folder."""
     cluster, facts = load(case), facts_of(family)
@@ -67,7 +75,7 @@ def tree(case: str, family: str) -> dict[str, str]:
             lines += [described(resource) for resource in resources_of(stage, cluster, host, facts)]
         text = "\n".join(lines).replace(str(GOLDEN), "GOLDEN") + "\n"
         found[f"{family}/{host.name}.resources"] = text
-    return found
+    return {path: without_generated_secrets(content) for path, content in found.items()} if cluster.secure else found
 
 
 @pytest.mark.parametrize("family", FAMILIES)

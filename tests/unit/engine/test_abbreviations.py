@@ -68,7 +68,7 @@ def test_a_wrong_mode_is_not_taken_for_a_changed_text(installed):
 
 def measure_programs(hosts):
     """Return the sizes of the drift checks of a server and of an agent, in a cluster behind a proxy."""
-    text = "name: c\ndefaults: 3\nsecure: false\nproxy: http://proxy.example:8080/\nhosts:\n"
+    text = "name: c\nsecure: false\nproxy: http://proxy.example:8080/\nhosts:\n"
     for number in range(hosts):
         roles = "agent" if number else "zookeeper, master, marathon"
         address = f"10.0.{number // 250}.{number % 250 + 1}"

@@ -12,6 +12,7 @@ from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.inventory.source import mask_secrets_in_line
 from mesosctl.model.applied_settings import AppliedValue, parse_applied_settings
 from mesosctl.tasks import COMPONENT_NAMES
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 HOSTS = {"name": "c", "hosts": {"h": {"roles": ["zookeeper", "master", "marathon", "agent", "ingress", "monitoring"]}}}
 CHECKSUM = "0" * 64
@@ -19,7 +20,7 @@ CHECKSUM = "0" * 64
 
 def load(text, folder="."):
     path = Path(folder, "inventory.yaml")
-    path.write_text(yaml.safe_dump(HOSTS | yaml.safe_load(text)))
+    path.write_text(yaml.safe_dump(turn_off_defaults(HOSTS | yaml.safe_load(text))))
     return resolve_cluster(load_inventory(path))
 
 

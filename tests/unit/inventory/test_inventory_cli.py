@@ -57,7 +57,8 @@ def test_init_then_validate() -> None:
 def test_a_new_cluster_is_secure_unless_it_is_to_be_open(options: tuple[str, ...]) -> None:
     text = mesosctl("init", "h1", "-o", "-", *options).stdout
     document = yaml.safe_load(text)
-    assert (document["defaults"], document["secure"]) == (3, not options)
+    assert document["secure"] is (not options)
+    assert "defaults" not in document
 
 
 @pytest.mark.parametrize(
@@ -152,18 +153,18 @@ def test_validate_prints_all_problems() -> None:
 def test_validate_with_warnings_only() -> None:
     Path("i.yaml").write_text(GOOD + "ssh: {password: hunter2}\n")
     done = mesosctl("validate", "i.yaml")
-    assert (done.returncode, done.stdout) == (0, "i.yaml: valid, cluster demo with 1 host; 2 warnings\n")
+    assert (done.returncode, done.stdout) == (0, "i.yaml: valid, cluster demo with 1 host; 1 warning\n")
     assert "warning: the inventory contains a secret" in done.stderr
 
 
 @pytest.mark.parametrize(
-    ("line", "count"), [("", 1), ("agents: [n2]", 1), ("secure: false", 0), ("secure: true", 0), ("defaults: 2", 0)]
+    ("line", "count"), [("", 0), ("secure: false", 0), ("defaults: 3", 0), ("defaults: 2", 1), ("defaults: 1", 1)]
 )
-def test_validate_warns_of_a_cluster_that_is_open_without_saying_so(line: str, count: int) -> None:
+def test_validate_warns_of_the_defaults_of_an_earlier_release(line: str, count: int) -> None:
     Path("inventory.yaml").write_text(GOOD + line)
     result = json.loads(CliRunner().invoke(commands.validate, ["-o", "json"]).stdout)
     assert result["valid"]
-    assert sum("has no passwords" in problem["message"] for problem in result["problems"]) == count
+    assert sum("defaults of an earlier release" in problem["message"] for problem in result["problems"]) == count
 
 
 @pytest.mark.parametrize("command", ["validate", "app list"])
@@ -184,8 +185,8 @@ def test_validate_as_json() -> None:
     assert (problem["severity"], problem["line"], problem["column"]) == ("error", 4, 1)
     Path("i.yaml").write_text(GOOD + "secure: false")
     result = json.loads(mesosctl("validate", "i.yaml", "--output", "json").stdout)
-    valid = {"inventory": "i.yaml", "valid": True, "cluster": "demo", "hosts": ["n1"], "problems": [], "notes": []}
-    assert result == valid
+    valid = {"inventory": "i.yaml", "valid": True, "cluster": "demo", "hosts": ["n1"], "problems": []}
+    assert result == valid | {"notes": ["left out, because no host runs Marathon: names.enabled"]}
 
 
 def test_validate_shows_where_each_setting_comes_from() -> None:
@@ -194,7 +195,7 @@ def test_validate_shows_where_each_setting_comes_from() -> None:
     lines = {" ".join(line.split()) for line in done.stdout.splitlines()}
     assert lines >= {
         "selinux: disabled # line 2",
-        "secure: true # edition",
+        "secure: true # default",
         "names.enabled: false # left out: only the bundled runtime supports that",
         "mesos.prefix: /usr # derived",
         "zookeeper.heap: 512 # built-in",

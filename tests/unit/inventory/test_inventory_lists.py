@@ -30,14 +30,14 @@ def _folder(monkeypatch, tmp_path):
 def test_four_lines_are_a_secured_cluster_without_a_warning():
     loaded = read_bytes(FOUR_LINES.encode(), FILE)
     assert loaded.problems == ()
-    assert (loaded.cluster.secure, loaded.cluster.defaults) == (True, 1)
+    assert loaded.cluster.secure is True
     assert loaded.cluster.mesos.authentication.operators == "all"
     assert str(loaded.cluster.proxy.http) == str(loaded.cluster.proxy.https) == "http://proxy.example.com:8080/"
     jsonschema.Draft202012Validator(json_schema()).validate(yaml.safe_load(FOUR_LINES))
 
 
 def test_both_forms_become_the_same_cluster():
-    common = "name: c\ndefaults: 1\nsecure: false\n"
+    common = "name: c\nsecure: false\n"
     lists = cluster_of(common + "masters: m1=10.0.0.11\nagents: [a1=ops@10.0.0.21:2222]\n")
     hosts = cluster_of(
         common + "hosts:\n  m1: {address: 10.0.0.11, roles: [zookeeper, master, marathon], zookeeper_id: 1}\n"
@@ -176,10 +176,6 @@ def test_lines_of_zoo_cfg_set_the_ensembles_ports_and_survive_an_edit():
     text = "masters: m\nzookeepers: [a:2333:3222, b:2333:3222, c:2333:3222]\n"
     assert (cluster_of(text).zookeeper.peer_port, cluster_of(text).zookeeper.election_port) == (2333, 3222)
     assert edited(text, "a", "x") == text.replace("a:", "x:")
-
-
-def test_lists_have_the_first_edition_until_their_hosts_say_otherwise():
-    assert cluster_of("masters: m\n").defaults == 1
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,11 @@ from tests.helpers.calls import calls
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGWpZ8lVAq6Rv+xgLaDqf2ZPlKcrYwwFLWxkNQ3ZJ8oL"
 OTHER_KEY = KEY[:-4] + "AAAA"
 ONE = "name: demo\nhosts:\n  n1: {address: 192.0.2.1, roles: [master, agent]}\n"
+DEFAULT_FLAGS = {
+    "mesos_role": "marathon",
+    "mesos_authentication_principal": "marathon",
+    "enable_features": "task_killing,maintenance_mode",
+}
 
 
 @pytest.fixture(autouse=True)
@@ -79,7 +84,8 @@ def test_nothing_after_a_key_counts_as_not_given() -> None:
 
 def test_flags_are_stored_under_their_own_name() -> None:
     made = cluster(
-        ONE + "mesos:\n  agent:\n    flags: {MESOS_GC_DELAY: 1days, strict: no, LIBPROCESS_IP: 192.0.2.1,\n"
+        ONE
+        + "secure: false\nmesos:\n  agent:\n    flags: {MESOS_GC_DELAY: 1days, strict: no, LIBPROCESS_IP: 192.0.2.1,\n"
         "      LIBPROCESS_SSL_ENABLED: 1}\n"
         "  master: {flags: {authenticate_slaves: true}}\n"
         "marathon: {flags: {MARATHON_HA: , disable_ha: }}\n"
@@ -91,14 +97,14 @@ def test_flags_are_stored_under_their_own_name() -> None:
         "LIBPROCESS_SSL_ENABLED": "1",
     }
     assert made.mesos.master.flags == {"authenticate_agents": "true"}
-    assert made.marathon.flags == {"ha": "", "disable_ha": ""}
+    assert made.marathon.flags == {"ha": "", "disable_ha": "", **DEFAULT_FLAGS}
 
 
 def test_secrets_of_marathon_are_references(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LOGIN", "anna:pass word")
-    text = ONE + "marathon: {flags: {MARATHON_HTTP_CREDENTIALS: 'env:LOGIN', hostname: 'env:LOGIN'}}\n"
+    text = ONE + "secure: false\nmarathon: {flags: {MARATHON_HTTP_CREDENTIALS: 'env:LOGIN', hostname: 'env:LOGIN'}}\n"
     made = cluster(text)
-    assert made.marathon.flags == {"http_credentials": "anna:pass word", "hostname": "env:LOGIN"}
+    assert made.marathon.flags == {"http_credentials": "anna:pass word", "hostname": "env:LOGIN", **DEFAULT_FLAGS}
     assert "anna:pass word" in list_secret_texts(made)
     found = loaded(text.replace("env:LOGIN", "anna:x", 1))
     assert [problem.message for problem in found.problems] == ["the inventory contains a secret in plain text"]
@@ -192,7 +198,7 @@ class TestSecrets:
         state.folder.mkdir(parents=True)
         state.node_key.write_text("-----BEGIN-----\nb3BlbnNzaC1rZXktdjEAAAAA\n-----END-----\n")
         made = cluster(
-            ONE + "ssh: {password: env:A}\nproxy: {username: u, password: env:B}\n"
+            ONE + "secure: false\nssh: {password: env:A}\nproxy: {username: u, password: env:B}\n"
             "zookeeper: {credentials: {username: u, password: env:C}}\n"
         )
         assert list_secret_texts(made)[1:] == ("b3BlbnNzaC1rZXktdjEAAAAA", "bbbb", "ccc", "aa")

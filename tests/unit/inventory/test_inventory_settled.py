@@ -59,9 +59,7 @@ def test_unnamed_inventories_share_no_state(mesosctl):
 def test_the_first_bootstrap_writes_the_name_so_that_the_file_can_move(mesosctl):
     before = load_inventory(FILE)
     assert f"the cluster is named {before.name}" in mesosctl("bootstrap -y").err
-    assert re.fullmatch(
-        rf"# our cluster\nname: {before.name}  # .*\ndefaults: 3  # .*\nmasters: .*\nslaves: .*\n", FILE.read_text()
-    )
+    assert re.fullmatch(rf"# our cluster\nname: {before.name}  # .*\nmasters: .*\nslaves: .*\n", FILE.read_text())
     bootstrapped = load_inventory(FILE)
     moved = load_inventory(FILE.rename("moved.yaml"))
     assert (moved.state_dir, moved.vault) == (before.state_dir, bootstrapped.vault)

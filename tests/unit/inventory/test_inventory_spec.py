@@ -13,7 +13,6 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
-from mesosctl.inventory.editions import EDITIONS
 
 from mesosctl.inventory import example, host_settings, spec
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
@@ -109,11 +108,6 @@ def test_a_key_has_the_default_of_its_field() -> None:
             if key.default != default:
                 differing[f"{name}.{key.name}"] = key.default
     assert differing == OTHER_DEFAULTS
-
-
-def test_the_key_defaults_accepts_exactly_the_editions_that_exist() -> None:
-    kind = spec.INVENTORY.keys["defaults"].kind
-    assert list(EDITIONS) == list(range(kind.low, kind.high + 1))
 
 
 def test_every_key_is_explained_briefly() -> None:

@@ -40,11 +40,11 @@ def test_a_list_only_adds_its_role(line, changed):
     jsonschema.Draft202012Validator(json_schema()).validate(yaml.safe_load(HOSTS + line))
 
 
-@pytest.mark.parametrize("head", ["", "name: shop\ndefaults: 1\n"])
-def test_the_name_the_edition_and_the_ids_stay(head):
+@pytest.mark.parametrize("head", ["", "name: shop\nsecure: false\n"])
+def test_the_name_the_defaults_and_the_ids_stay(head):
     before, after = cluster_of(head + HOSTS), cluster_of(head + MIXED)
-    assert (after.name, after.defaults, after.secure) == (before.name, before.defaults, before.secure)
-    assert not after.origins.takes_edition_from_hosts
+    assert (after.name, after.origins.defaulted, after.secure) == (before.name, before.origins.defaulted, before.secure)
+    assert not after.origins.has_role_lists
     assert after.host("m1").zookeeper_id == 7
 
 

@@ -1,4 +1,4 @@
-"""The edition of the defaults: who gets it, what overrides it, and what is left out."""
+"""The defaults: who gets them, what overrides them, and what is left out."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from mesosctl.inventory.editions import EDITIONS, Default, apply_edition
 
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inspection.check.all_checks import run_all_checks
+from mesosctl.inventory.defaults import DEFAULTS, Default
 from mesosctl.inventory.effective import EffectiveSetting, list_effective_settings
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
@@ -26,10 +26,12 @@ from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 
 INITIAL = generate_inventory("c", parse_given_hosts(["10.0.0.1"]))
 PLAIN = "name: c\nhosts: {h1: {address: 10.0.0.1, roles: [zookeeper, master, marathon, agent], zookeeper_id: 1}}\n"
 AGENT = {"enforce_container_mem": "true", "task_log_size": "10MB", "task_log_files": "5", "image_retention": "7days"}
+WITHOUT_LIMITS = "mesos: {quick_detection: null}\ntasks: {enforce_cpus: null, limit_swap: null}\n"
 MARATHON = {
     "mesos_role": "marathon",
     "mesos_authentication_principal": "marathon",
@@ -58,42 +60,31 @@ def suggestion(text: str) -> Problem:
     return result
 
 
-def test_init_sets_the_flags_of_agents_and_marathon() -> None:
-    cluster = cluster_of(INITIAL)
+@pytest.mark.parametrize("text", [INITIAL, PLAIN, "masters: m\nagents: m\n"], ids=["init", "hosts", "lists"])
+def test_every_form_of_inventory_sets_the_flags_of_agents_and_marathon(text: str) -> None:
+    cluster = cluster_of(text)
+    assert cluster.secure
     assert agent_flags(cluster, cluster.hosts[0]).items() >= AGENT.items()
     assert build_marathon_flags(cluster, cluster.hosts[0]).items() >= MARATHON.items()
     assert AGENT.keys() <= AgentFlags.declarations().keys()
-    assert suggestion(INITIAL).severity == "ok"
+    assert suggestion(text).severity == "ok"
 
 
-def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() -> None:
-    cluster = cluster_of(PLAIN)
+def test_the_old_values_remove_those_flags() -> None:
+    cluster = cluster_of(with_defaults_off(PLAIN))
     assert not AGENT.keys() & agent_flags(cluster, cluster.hosts[0]).keys()
     assert not MARATHON.keys() & build_marathon_flags(cluster, cluster.hosts[0]).keys()
-    result = suggestion(PLAIN + "tasks: {log_size: 0B}\n")
-    assert result.severity == "warning"
-    assert result.fix.startswith("run mesosctl secure, then add `defaults: 3`")
-    assert "tasks.enforce_mem" in result.text
-    assert "tasks.log_size" not in result.text
-    assert "ingress" not in result.text, "it has none"
 
 
-@pytest.mark.parametrize(
-    ("number", "default"),
-    [
-        pytest.param(number, default, id=f"{number}-{default.key}")
-        for number, edition in EDITIONS.items()
-        for default in edition
-    ],
-)
-def test_a_default_is_what_writing_its_key_gives(number: int, default: Default) -> None:
+@pytest.mark.parametrize("default", DEFAULTS, ids=lambda default: default.key)
+def test_a_default_is_what_writing_its_key_gives(default: Default) -> None:
     written = format_flow(default.value)
     for key in reversed(default.path[1:]):
         written = f"{{{key}: {written}}}"
     plain = PLAIN.replace("agent]", "agent, ingress]")
-    implicit = effective(f"{plain}defaults: {number}\n")[default.key]
-    explicit = effective(f"{plain}defaults: {number}\n{default.path[0]}: {written}\n")[default.key]
-    assert (implicit.origin, explicit.origin, explicit.line) == ("edition", "inventory", 4)
+    implicit = effective(plain)[default.key]
+    explicit = effective(f"{plain}{default.path[0]}: {written}\n")[default.key]
+    assert (implicit.origin, explicit.origin, explicit.line) == ("default", "inventory", 3)
     assert implicit.value == explicit.value
 
 
@@ -106,16 +97,15 @@ def all_flags(cluster: Cluster) -> set[str]:
     ("distribution", "added"),
     [
         ("bundled", {"quick_agent_detection", "enforce_container_cpus", "limit_container_swap"}),
-        ("clusterd", {"enable_features"}),
-        ("preinstalled", {"enable_features"}),
+        ("clusterd", set()),
+        ("preinstalled", set()),
     ],
 )
-def test_the_second_edition_adds_only_flags_that_the_programs_have(distribution: str, added: set[str]) -> None:
-    first, second = (cluster_of(f"{PLAIN}distribution: {distribution}\ndefaults: {number}\n") for number in (1, 2))
+def test_the_defaults_add_only_flags_that_the_programs_have(distribution: str, added: set[str]) -> None:
+    plain = f"{PLAIN}distribution: {distribution}\n"
+    opted_out = f"{WITHOUT_LIMITS}marathon: {{flags: {{enable_features: null}}}}\n"
 
-    assert all_flags(first) ^ all_flags(second) == added
-    assert apply_edition(first, 2).origins == second.origins
-    assert apply_edition(apply_edition(first, 2), 1) == first
+    assert all_flags(cluster_of(plain)) ^ all_flags(cluster_of(plain + opted_out)) == {*added, "enable_features"}
 
 
 def test_apache_gets_no_flag_for_settings_that_it_lacks() -> None:
@@ -129,11 +119,11 @@ def test_apache_gets_no_flag_for_settings_that_it_lacks() -> None:
     ]
 
 
-def test_keys_and_timers_of_the_inventory_win_over_the_second_edition() -> None:
+def test_keys_and_timers_of_the_inventory_win_over_the_defaults() -> None:
     opted_out = "mesos: {quick_detection: false}\ntasks: {enforce_cpus: false, limit_swap: false}\n"
-    assert all_flags(cluster_of(f"{PLAIN}defaults: 2\n{opted_out}")) == all_flags(cluster_of(f"{PLAIN}defaults: 1\n"))
+    assert all_flags(cluster_of(PLAIN + opted_out)) == all_flags(cluster_of(PLAIN + WITHOUT_LIMITS))
 
-    cluster = cluster_of(f"{PLAIN}defaults: 2\nmesos: {{master: {{flags: {{agent_ping_timeout: 1mins}}}}}}\n")
+    cluster = cluster_of(f"{PLAIN}mesos: {{master: {{flags: {{agent_ping_timeout: 1mins}}}}}}\n")
     assert master_flags(cluster, cluster.hosts[0])["agent_ping_timeout"] == "1mins"
 
 
@@ -141,35 +131,17 @@ def test_keys_and_timers_of_the_inventory_win_over_the_second_edition() -> None:
     ("present", "own", "has_features"),
     [("", "", True), ("apache", "", False), ("apache", "marathon: {flags: {enable_features: vips}}", True)],
 )
-def test_the_editions_features_are_only_for_the_bundled_marathon(present: str, own: str, has_features: bool) -> None:
-    cluster = cluster_of(f"{PLAIN}distribution: preinstalled\ndefaults: 2\n{own}\n")
+def test_the_default_features_are_only_for_the_bundled_marathon(present: str, own: str, has_features: bool) -> None:
+    cluster = cluster_of(f"{PLAIN}distribution: preinstalled\n{own}\n")
     facts = replace(make_typical_facts("debian"), mesos=MesosFacts(present={"marathon": present}))
 
     start_script = marathon.resources(cluster, cluster.hosts[0], facts)[0]
     assert ("--enable_features" in start_script.content) is has_features
 
 
-def test_check_suggests_the_latest_edition_unless_it_would_add_nothing() -> None:
-    first = f"{PLAIN}defaults: 1\ndistribution: preinstalled\n"
-    result = suggestion(first)
-    assert result.severity == "warning"
-    assert "edition 3 also sets marathon.flags.enable_features, task_ports.private;" in result.text
-    assert result.fix.startswith("set `defaults: 3`")
-
-    stated = "marathon: {flags: {enable_features: task_killing}}\ntask_ports: {private: false}\n"
-    assert suggestion(first + stated).severity == "ok"
-
-
-def test_check_lists_what_the_third_edition_adds_to_the_second() -> None:
-    result = suggestion(f"{PLAIN}defaults: 2\n")
-
-    assert result.severity == "warning"
-    assert result.text.partition("edition 3 also sets ")[2].split(", ") == sorted(each.key for each in EDITIONS[3])
-
-
-def test_explicit_keys_override_the_edition_one_by_one() -> None:
+def test_explicit_keys_override_the_defaults_one_by_one() -> None:
     explicit = "secure: false\nhardening: {task_user: null}\nmarathon: {flags: {mesos_role: '*'}}\n"
-    settings = effective(f"{PLAIN}defaults: 1\n{explicit}")
+    settings = effective(f"{PLAIN}{explicit}")
     assert [settings[key].value for key in ("secure", "hardening.task_user")] == [False, None]
     assert settings["hardening.group_users"].origin == "left-out"
     assert settings["marathon.flags.mesos_role"].value == "*"
@@ -195,7 +167,7 @@ def test_explicit_settings_that_a_distribution_lacks_are_reported() -> None:
     ]
 
 
-def test_the_edition_does_not_set_a_second_principal_for_marathon() -> None:
+def test_the_defaults_set_no_second_principal_for_marathon() -> None:
     text = INITIAL + "mesos: {authentication: {credentials: {apps: env:A, ops: env:B}, marathon: apps}}\n"
     assert warnings_of(text) == []
     flag = "marathon: {flags: {mesos_authentication_principal: marathon}}\n"

@@ -113,15 +113,6 @@ def test_only_hosts_that_the_inventory_lacks_become_members_through_the_masters_
     assert resolve_cluster(once, {"10.0.0.1": master}) == once
 
 
-def test_a_refresh_keeps_the_edition_that_was_chosen_with_the_facts_of_all_servers():
-    facts = {"10.0.0.1": facts_with("10.0.0.1"), "10.0.0.2": facts_with("10.0.0.2")}
-    new = resolve_cluster(declare(["10.0.0.1"], ["10.0.0.2"]), facts)
-    only_the_agent = {"10.0.0.2": facts["10.0.0.2"]}
-
-    assert resolve_cluster(new, only_the_agent, refresh_only=True).defaults == new.defaults
-    assert resolve_cluster(new, only_the_agent).defaults < new.defaults
-
-
 def test_without_facts_only_the_type_changes():
     """A provisional ZooKeeper id, for example, must not be remembered as one that a server has had."""
     declared = declare(["10.0.0.1"], ["10.0.0.2"])

@@ -5,7 +5,6 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import yaml
 
 pytestmark = pytest.mark.needs("ruby")
 
@@ -47,7 +46,6 @@ def test_the_shipped_inventory_brings_its_proxy():
     path = ROOT / "inventory.vagrant.yaml"
     expression = "Machines.read(argument).filter_map { |machine| Proxy.port_on(machine, Machines.parse(argument)) }"
     assert evaluate(expression, str(path)) == [3128]
-    assert yaml.safe_load(path.read_text())["defaults"], "bootstrap would add that line to the checkout"
 
 
 def test_requests_go_on_to_the_companys_proxy_except_for_no_proxy():

@@ -15,16 +15,17 @@ from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.helpers.toolkit.moving_cluster import MovingCluster
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 from tests.unit.operations.stored_trees import tree
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 hosts:
   m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   a1: {address: 192.0.2.11, roles: [agent]}
   a2: {address: 192.0.2.12, roles: [agent]}
   a3: {address: 192.0.2.13, roles: [agent]}
-"""
+""")
 FILE = Path("night.backup")
 PASSPHRASE = Secret("test", "correct horse")
 CHECKED = {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "true"}, "maxConsecutiveFailures": 0}]}

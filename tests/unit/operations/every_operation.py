@@ -15,6 +15,7 @@ from mesosctl.operations.access import secure
 from mesosctl.operations.hosts import replace
 from mesosctl.security import vault
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.without_defaults import add_settings
 
 INSTALLING = [
     "bootstrap -y",
@@ -64,7 +65,7 @@ def cluster():
 def prepare(line):
     """Give a rotation its passwords."""
     if "--rotate" in line:
-        Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+        add_settings("secure: true")
         vault.store_vault(cluster())
 
 

@@ -57,7 +57,7 @@ class Site:
     def write_inventory(self, more=""):
         more += f"lost_hosts: {self.lost}\n" if self.lost else ""
         agents = ", ".join(f"{name}={address}" for name, address in self.agents.items())
-        self.machine.check_out(f"name: shop\ndefaults: 3\nmasters: [s1={SERVER}]\nagents: [{agents}]\n{more}")
+        self.machine.check_out(f"name: shop\nmasters: [s1={SERVER}]\nagents: [{agents}]\n{more}")
         self.machine.run("hosts trust -y")
 
     def read_rules(self, name):

@@ -34,6 +34,7 @@ from mesosctl.tasks.safety_checks import zookeeper_members
 from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.helpers.toolkit.refusing_checks import assert_each_check_stops
+from tests.helpers.toolkit.without_defaults import add_settings
 from tests.unit.cli.command_line import PHRASE
 from tests.unit.components.ensembles import DATA, member
 from tests.unit.operations.stored_trees import instance, tree
@@ -254,7 +255,7 @@ def test_the_last_file_with_apps_outlasts_every_empty_one(command, mesosctl, hos
 
 
 def test_the_last_file_with_the_key_of_the_authority_is_kept(mesosctl):
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    add_settings("secure: true")
     vault.store_vault(cluster())
     mesosctl(f"state export file {PHRASE}")
     shutil.rmtree(cluster().state_dir)
@@ -355,7 +356,7 @@ def test_the_lost_quorum_is_named_with_its_command(mesosctl, hosts, survivors):
 
 
 def test_the_filters_forget_the_lost_hosts(mesosctl, hosts, survivors):
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "firewall: managed\n")
+    add_settings("firewall: managed")
     firewall = FirewallFacts(ufw=True, added=(FirewallRule(UFW, "-", "22", "10.0.0.3"),))
     hosts["a1"].facts = replace(hosts["a1"].facts, firewall=firewall)
     mesosctl(f"{RECOVER} -y")

@@ -99,8 +99,8 @@ def test_every_part_of_an_inventory_fits_the_file_that_init_writes(tmp_path: Pat
     hosts = parse_given_hosts(["m1=10.0.0.11", "m2=10.0.0.12", "m3=10.0.0.13", "a1=10.0.0.21", "a2=10.0.0.22"])
     written = yaml.safe_load(generate_inventory("demo", hosts, secure=True))
     examples = [(page, yaml.safe_load(example)) for page in PAGES for example in inventories(page.read_text())]
-    # An example with its own masters or edition is a whole inventory.
-    parts = [(page, part) for page, part in examples if not {"masters", "defaults"} & part.keys()]
+    # An example with its own masters is a whole inventory.
+    parts = [(page, part) for page, part in examples if "masters" not in part]
     assert {"ingresses", "monitors"} <= {key for _, part in parts for key in part}
 
     wrong = []
@@ -125,10 +125,9 @@ def merge_sections(present: object, added: object) -> object:
 def is_open(example: str) -> bool:
     """Whether it describes hosts that would get no passwords. Other parts of an inventory say nothing about that."""
     document = yaml.safe_load(example)
-    is_secured_by_default = "hosts" not in document or "defaults" in document
     own_passwords = ("operators: all", "http_credentials:", "zookeeper: {credentials:")
     has_own_passwords = all(key in example for key in own_passwords)
-    return not document.get("secure", is_secured_by_default) and not has_own_passwords
+    return not document.get("secure", True) and not has_own_passwords
 
 
 def test_no_example_leads_to_a_cluster_without_passwords() -> None:
@@ -148,7 +147,7 @@ def test_ansibles_examples_have_passwords_too() -> None:
         assert not is_open(yaml.safe_dump({"hosts": {}, **example["mesosctl_cluster"]})), example
 
 
-@pytest.mark.parametrize("example", ["hosts: {}", "masters: [m1]\nsecure: false", "defaults: 1\nsecure: false"])
+@pytest.mark.parametrize("example", ["hosts: {}\nsecure: false", "masters: [m1]\nsecure: false"])
 def test_an_open_example_is_noticed(example: str) -> None:
     assert is_open(example)
 

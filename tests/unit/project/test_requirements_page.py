@@ -8,7 +8,6 @@ from mesosctl.tasks.memory import compute_needed_mb
 PAGE = Path(__file__).parents[3] / "docs/requirements.md"
 INVENTORY = b"""
 name: sizes
-defaults: 3
 hosts:
   agent: {address: 192.0.2.1, roles: [agent]}
   server: {address: 192.0.2.2, roles: [zookeeper, master, marathon]}

@@ -13,6 +13,7 @@ from mesosctl.model.vault import parse_authorities
 from mesosctl.operations.recovery import recover_vault
 from mesosctl.tasks.common import configuration_directory
 from tests.helpers.toolkit.snapshots import set_up_once
+from tests.helpers.toolkit.without_defaults import add_settings
 from tests.unit.operations.every_operation import cluster
 
 
@@ -34,7 +35,7 @@ def files_of(host):
 @pytest.fixture
 def run(mesosctl, hosts, monkeypatch):
     """Runs a command on a secured cluster whose fake hosts report the authorities that they were given."""
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    add_settings("secure: true")
     monkeypatch.setattr(
         recover_vault, "_read_host_files", lambda context: {n: files_of(hosts[n]) for n in context.facts}
     )

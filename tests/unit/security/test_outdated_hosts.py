@@ -15,6 +15,7 @@ from mesosctl.model.vault import parse_authorities
 from mesosctl.security import vault
 from mesosctl.tasks.safety_checks import authority, zookeeper_state
 from tests.helpers.toolkit.snapshots import set_up_once
+from tests.helpers.toolkit.without_defaults import add_settings
 from tests.unit.components.ensembles import DATA, NEW, WRITTEN, member
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 
@@ -26,7 +27,7 @@ SERVERS = ("m1", "m2", "m3")
 @pytest.fixture
 def steps(mesosctl):
     """The secrets before a rotation, and after each of its steps."""
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    add_settings("secure: true")
     vault.store_vault(cluster())
     steps = [cluster().vault, *(vault.advance_rotation(cluster()) for _ in range(3))]
     vault.finish_rotation(cluster())
@@ -77,7 +78,7 @@ def test_kept_data_need_the_password_that_they_belong_to(steps):
     ids=["with the data", "without them", "a server that leaves", "a part of another ensemble"],
 )
 def test_a_reset_keeps_the_passwords_as_long_as_the_data(options, members, stay, mesosctl, hosts):
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    add_settings("secure: true")
     set_up_once(__name__, Path.cwd(), hosts, lambda: mesosctl("bootstrap -y"))
     for number, name in enumerate(SERVERS, 1):
         server = member(number, list(range(1, members + 1)), directories={DATA: replace(WRITTEN, myid=str(number))})

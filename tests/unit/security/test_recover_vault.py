@@ -15,6 +15,7 @@ from mesosctl.tasks import identity
 from mesosctl.tasks.safety_checks.authority import check_machine_is_current
 from tests.helpers.toolkit import fake_hosts
 from tests.helpers.toolkit.refusing_checks import assert_each_check_stops
+from tests.helpers.toolkit.without_defaults import add_settings
 from tests.surface import released
 from tests.surface.documents import fields
 from tests.unit.operations.every_operation import cluster, control_machine, hosts, master, mesosctl
@@ -76,7 +77,7 @@ def test_an_agent_keeps_new_servers_from_getting_another_authority(run, hosts):
 
 
 def test_an_inventory_from_before_secure_is_named(run):
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text().replace("secure: true\n", ""))
+    add_settings("secure: false")
     assert "the cluster is secured, but the inventory is not" in run("plan", 4).err
     run("plan --accept zookeeper-login", 2)
 
@@ -90,7 +91,7 @@ def test_status_and_doctor_name_this_machine(lost, cause, run, monkeypatch):
     if lost == "secrets":
         lose_state()
     else:
-        Path("inventory.yaml").write_text(Path("inventory.yaml").read_text().replace("secure: true\n", ""))
+        add_settings("secure: false")
     screen = run("status", 1).out
     assert "This machine" in screen
     assert not any(text in screen for text in ("Ports that need no password", "Log in to the web UIs"))

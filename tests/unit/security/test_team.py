@@ -172,7 +172,7 @@ def test_a_deleted_entry_of_hosts_can_be_replaced(team):
         for member in team.hosts.record("s1").members
         if member.name != "s1"
     )
-    team.anna.check_out(f"name: shop\ndefaults: 3\nhosts:\n{''.join(entries)}")
+    team.anna.check_out(f"name: shop\nhosts:\n{''.join(entries)}")
     assert "(s2: 2, s3: 3)" in refused(team, team.anna, "replace s1 s4=192.0.2.14 -y")
     team.anna.check_out(re.sub(r"s(\d): \{", r"\g<0>zookeeper_id: \1, ", team.anna.inventory.read_text()))
     team.anna.run("replace s1 s4=192.0.2.14 -y")

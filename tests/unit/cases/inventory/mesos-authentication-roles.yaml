@@ -7,3 +7,4 @@ mesos:
     credentials: {agent: env:SET, agent2: env:SECRET_WITH_AT}
     agents: agnet
   tls: {certificate: "{host}.pem", key: sudo.txt}
+secure: false

@@ -9,3 +9,4 @@ mesos:
     operators: everything
     acls: mesos-authentication.yaml
   tls: {certificate: "{host}.pem", key: sudo.txt, cart: x}
+secure: false

@@ -15,7 +15,7 @@ proxy:
   tools: {sudo: false, maven: false}
   users: [root, deploy]
 selinux: enforcing
-docker: {source: docker, repository: "https://mirror.example/docker/"}
+docker: {source: docker, repository: "https://mirror.example/docker/", live_restore: null}
 java: {package: none}
 zookeeper:
   tarball: {location: "https://mirror.example/apache-zookeeper-3.8.4-bin.tar.gz", sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855}
@@ -29,7 +29,39 @@ zookeeper:
   settings: {snapCount: "50000"}
 mesos:
   prefix: /opt/mesos
+  quick_detection: null
   cluster: an odd 'name'
   master: {flags: {hostname: mesos.example, agent_ping_timeout: 15secs}}
   agent: {containerizers: [mesos], attributes: {rack: none, zone: a}, resources: {cpus: 4}, flags: {executor_registration_timeout: 5mins}}
-marathon: {home: /opt/marathon, port: 8088, flags: {task_launch_timeout: 300000, disable_ha: ""}}
+marathon:
+  home: /opt/marathon
+  port: 8088
+  secrets: false
+  flags: {task_launch_timeout: 300000, disable_ha: "", mesos_role: null, mesos_authentication_principal: null, enable_features: null}
+# The defaults are turned off.
+secure: false
+hardening:
+  admin_credentials: null
+  protect_zookeeper_root: false
+  restrict_node_key: false
+  task_user: null
+  group_users: false
+  protect_monitoring: false
+  no_new_privileges: null
+  private_directories: null
+  private_images: null
+firewall: unmanaged
+task_ports: {private: null}
+volume_retention: null
+tasks:
+  enforce_mem: null
+  log_size: null
+  image_retention: null
+  process_limit: null
+  check_ports: null
+  enforce_cpus: null
+  limit_swap: null
+  pull_latest: null
+  volume_grace_period: null
+  reserve_server_memory: null
+names: {enabled: false}
