@@ -129,10 +129,7 @@ class DockerFacts:
     sources: tuple[AptSource, ...] = ()
     """The apt sources that point to Docker's repository. The source that mesosctl has written is left out."""
     uses_centos_8_folder: bool = False
-    """Whether the host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository.
-
-    An engine from that folder must stay with it. Another folder would make `dnf upgrade` install a much newer version.
-    """
+    """Whether the host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository."""
     separate_client: bool = False
     """Whether the distribution ships the client in the package docker-cli, and not in docker.io.
 

@@ -44,7 +44,7 @@ class DockerSettings:
         "auto",
         one_of("auto", "rhel", "centos"),
         "The folder of Docker's repository that hosts of the RHEL family use. `auto` chooses rhel on RHEL itself "
-        "and on new hosts of release 8, and centos otherwise.",
+        "and on release 8, and centos otherwise.",
     )
     channel: str = setting("stable", form.WORD, "Channel of the repository.")
     gpg_key: str | None = setting(

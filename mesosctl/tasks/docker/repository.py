@@ -15,13 +15,12 @@ from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import AptSource
-from mesosctl.model import Cluster, DockerSettings, Host, Role
-from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.types import File, FileReverted, Packages, Resource
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.packages.apt_key import install_signing_key
 from mesosctl.templates import render
-from mesosctl.templates.filters import sh
 
 TITLE = "Docker repository"
 
@@ -100,7 +99,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if facts.package_manager in ("dnf", "yum"):
         if not needs_repository:
             return [FileReverted(path=YUM_REPO_FILE)]
-        return [_build_yum_repo_file(cluster, facts), *_warn_about_outdated_folder(cluster, facts)]
+        return [_build_yum_repo_file(cluster, facts)]
     return []
 
 
@@ -136,41 +135,20 @@ def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
     """Return the folder below `linux/` in Docker's repository that has the host's rpms.
 
     Rebuilds of RHEL, such as Rocky Linux, normally use `centos`. But for release 8, that folder has no version newer
-    than Docker 26.1.3. So a new installation on release 8 uses `rhel`, which is still maintained.
+    than Docker 26.1.3. So release 8 uses `rhel`, which is still maintained.
     """
     if facts.os_id == "fedora":
         return "fedora"
     if cluster.docker.rpm_folder != "auto":
         return cluster.docker.rpm_folder
-    if facts.os_id == "rhel":
-        return "rhel"
-    if _major_release(facts) != "8":
-        return "centos"
+    return "rhel" if facts.os_id == "rhel" or _major_release(facts) == "8" else "centos"
 
-    # An engine that was installed from centos/8 stays with that folder. Otherwise the next `dnf upgrade` would install
-    # a much newer version, and restart the engine.
+
+def leaves_centos_8_by_default(cluster: Cluster, facts: Facts) -> bool:
+    """Return whether mesosctl's engine came from centos/8, and only the default would give the host another folder."""
     engine = facts.docker_engine
-    if engine.path and engine.uses_centos_8_folder:
-        return "centos"
-
-    # An operator's mirror of the repository may have only the folder `centos`, because earlier releases of mesosctl
-    # always used that folder on release 8.
-    is_mirror = cluster.docker.repository.rstrip("/") != DockerSettings().repository
-    return "centos" if is_mirror else "rhel"
-
-
-def _warn_about_outdated_folder(cluster: Cluster, facts: Facts) -> list[Resource]:
-    """Return a note for a host that stays with the folder centos/8, unless the inventory asks for that folder."""
-    is_outdated = _major_release(facts) == "8" and _choose_rpm_folder(cluster, facts) == "centos"
-    if not is_outdated or cluster.docker.rpm_folder != "auto":
-        return []
-
-    text = (
-        "note: Docker no longer updates its folder centos/8, which ends with 26.1.3. For security fixes, set "
-        "docker.rpm_folder to rhel, and run mesosctl bootstrap and then mesosctl patch; see `mesosctl explain "
-        "docs/systems.md#get-docker-updates-on-release-8`"
-    )
-    return [Command(name="outdated folder of Docker's repository", check=f"echo {sh(text)}", apply=":")]
+    is_from_centos_8 = engine.path and engine.uses_centos_8_folder and find_engine_origin(cluster, facts) == "docker"
+    return bool(is_from_centos_8) and cluster.docker.rpm_folder == "auto"
 
 
 def _major_release(facts: Facts) -> str:

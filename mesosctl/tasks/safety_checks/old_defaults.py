@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, old_defaults
+from mesosctl.model import Cluster, Role, old_defaults
 from mesosctl.model.old_defaults import OldDefault
 from mesosctl.model.origins import EDITION
 from mesosctl.problems import Problem
+from mesosctl.support.text import host_list
+from mesosctl.tasks.docker.repository import leaves_centos_8_by_default
 
 OLD_DEFAULTS = "old-defaults"
 _CONSENT = f"defaults: {EDITION}"
@@ -71,6 +73,23 @@ def _check_later_changes(cluster: Cluster) -> Iterator[Problem]:
             "this release has safer defaults, which can take something away from the running cluster",
             unsettled,
             "The keys that you leave out get their new defaults",
+            may_be_accepted=True,
+        )
+
+
+def check_docker_folder(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal if the default would move an agent's Docker from the repository's folder centos/8 to rhel/8.
+
+    Only a host can tell whether this concerns it, so its repository file records the choice instead of the record.
+    """
+    agents = (host.name for host in cluster.with_role(Role.AGENT) if host.name in facts)
+    if hosts := [name for name in agents if leaves_centos_8_by_default(cluster, facts[name])]:
+        yield _describe_choice(
+            cluster,
+            f"Docker on {host_list(hosts, 60)} would get its updates from the repository's folder rhel/8. The next "
+            "`mesosctl patch` would then install a much newer version, and a mirror must have that folder",
+            [OldDefault("docker.rpm_folder", "centos", "Docker stays at 26.1.3, without security fixes")],
+            "Or set that key to rhel; see `mesosctl explain docs/systems.md#get-docker-updates-on-release-8`",
             may_be_accepted=True,
         )
 

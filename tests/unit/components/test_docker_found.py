@@ -140,24 +140,24 @@ FROM_CENTOS_8 = replace(CE, ours=True, uses_centos_8_folder=True)
 
 
 @pytest.mark.parametrize(
-    ("settings", "engine", "folder", "has_note"),
+    ("settings", "engine", "folder", "is_refused"),
     [
         pytest.param({}, DockerFacts(), "rhel", False, id="new host"),
         pytest.param({}, replace(CE, ours=True), "rhel", False, id="its second run"),
         pytest.param({}, DockerFacts(uses_centos_8_folder=True), "rhel", False, id="interrupted before the engine"),
-        pytest.param({}, FROM_CENTOS_8, "centos", True, id="existing host"),
+        pytest.param({}, FROM_CENTOS_8, "rhel", True, id="existing host"),
         pytest.param({"rpm_folder": "rhel"}, FROM_CENTOS_8, "rhel", False, id="moved on request"),
         pytest.param({"rpm_folder": "centos"}, FROM_CENTOS_8, "centos", False, id="kept on request"),
-        pytest.param({"repository": "https://mirror.example"}, DockerFacts(), "centos", True, id="mirror"),
-        pytest.param({"repository": "https://download.docker.com/"}, DockerFacts(), "rhel", False, id="no mirror"),
+        pytest.param({"repository": "https://mirror.example"}, DockerFacts(), "rhel", False, id="mirror"),
     ],
 )
-def test_release_8_gets_the_maintained_folder_unless_that_could_surprise(settings, engine, folder, has_note):
+def test_release_8_gets_the_maintained_folder_after_consent(settings, engine, folder, is_refused):
     cluster = replace(CLUSTER, docker=DockerSettings(**settings))
     facts = replace(REDHAT, os_id="rocky", os_version="8.10", docker_engine=engine)
 
-    repository, *notes = docker_repository.resources(cluster, AGENT, facts)
+    [repository] = docker_repository.resources(cluster, AGENT, facts)
 
     assert f"/linux/{folder}/8/$basearch/stable\n" in repository.content
     assert not repository.notify, "a new folder restarts nothing"
-    assert ["docker.rpm_folder" in note.check for note in notes] == [True] * has_note
+    refusals = [each for each in safety_checks.find_refusals(cluster, {"a1": facts}) if each.id == "old-defaults"]
+    assert [each.may_be_accepted and "  rpm_folder: centos" in each.fix for each in refusals] == [True] * is_refused
