@@ -5,11 +5,8 @@ from __future__ import annotations
 import base64
 import http.client
 import json
-import socket
 import ssl
-import tempfile
 from contextlib import closing
-from pathlib import Path
 
 from mesosctl import model
 from mesosctl.inventory.load import load_inventory
@@ -79,20 +76,3 @@ def status_of(cluster: Cluster, host: str, port: int, request: str, credential: 
 def knows_agent(cluster: Cluster, master: str, credential: Credential) -> bool:
     """Whether a master accepts the password at all."""
     return status_of(cluster, master, 5050, "GET /flags", credential) != 401
-
-
-def passes_as_peer(cluster: Cluster, host: str, server: str, port: int) -> bool:
-    """Whether a ZooKeeper server completes a handshake with the certificate of a host's Mesos."""
-    context = ssl.create_default_context(cadata=declared(cluster).vault.trusted)
-    context.maximum_version = ssl.TLSVersion.TLSv1_2  # with 1.3, a client finishes before the server has judged it
-    with tempfile.TemporaryDirectory() as folder:
-        identity = Path(folder, "identity.pem")
-        identity.write_text(cluster.sh(host, f"cat {CONF}/key.pem {CONF}/certificate.pem"))
-        context.load_cert_chain(identity)
-    address = cluster.lab.host(server).address
-    with socket.create_connection((address, port), timeout=60) as connection:
-        try:
-            context.wrap_socket(connection, server_hostname=address).close()
-        except (ssl.SSLError, ConnectionError):
-            return False
-    return True

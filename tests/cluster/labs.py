@@ -10,9 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from mesosctl import lab
-from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
-from tests.cluster.conftest import Cluster, with_status
+from tests.cluster.conftest import Cluster
 from tests.conftest import LabFactory
 from tests.helpers.releases import resolve_revision
 from tests.helpers.sites import bystanders, unit_health
@@ -69,13 +68,6 @@ def code_of(revision: str, folder: Path) -> Path:
     archive = subprocess.check_output(["git", "archive", commit, "mesosctl"], cwd=Path(__file__).parents[2])
     subprocess.run(["tar", "-x", "-C", code], input=archive, check=True)
     return code
-
-
-def assert_finds_its_own_state(previous: Cluster) -> None:
-    """A rollback restores everything but the block with which releases up to 0.5.0 hid root's own SSH keys."""
-    plan = previous.report("plan", expect=ExitCode.CHANGES_PENDING)
-    pending = {change.partition(" ")[2] for change in with_status(plan, "pending")}
-    assert pending == {"block nodes in /root/.ssh/config"}
 
 
 @contextmanager

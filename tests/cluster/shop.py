@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import http.client
 import itertools
 import os
@@ -27,12 +26,6 @@ IMAGES = {
     "registry.example.com/shop-web:1": EXAMPLE / "web",
     "postgres:15": Path(__file__).with_name("postgres_image"),
 }
-LOGIN = {"Authorization": f"Basic {base64.b64encode(b'clerk:sesame').decode()}"}
-
-
-def make_auth_label() -> str:
-    """Return the value of HAPROXY_n_AUTH that admits `LOGIN`."""
-    return "Office:clerk:" + subprocess.check_output(["openssl", "passwd", "-6", "sesame"], text=True).strip()
 
 
 def load_images(hosts: Lab) -> None:
@@ -71,9 +64,6 @@ class Customers:
     authority: Path
     visits: list[Answer] = field(default_factory=list)
     orders: list[Answer] = field(default_factory=list)
-    protected_paths: list[str] = field(default_factory=list)
-    """Paths that need `LOGIN`. Each is visited with it, and also without it by a stranger."""
-    strangers: list[Answer] = field(default_factory=list)
     other_names: list[str] = field(default_factory=list)
     """Host names that are visited besides the shop's."""
 
@@ -117,9 +107,6 @@ class Customers:
 
         def visit_other_urls() -> None:
             while not closed.wait(0.2):
-                for path in self.protected_paths:
-                    self.visits.append(self.ask("GET", path, LOGIN))
-                    self.strangers.append(self.ask("GET", path))
                 for name in self.other_names:
                     self.visits.append(self.ask("GET", "/", name=name))
 

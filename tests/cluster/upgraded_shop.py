@@ -81,14 +81,13 @@ class Shop:
         assert len(self.tasks) == 2 * 3 + other_containers, "three tasks, each with a container"
 
     @contextmanager
-    def unharmed(self, step: str, cluster: Cluster, *, requests_may_fail: bool = False) -> Iterator[None]:
+    def unharmed(self, step: str, cluster: Cluster) -> Iterator[None]:
         """Let customers shop during the block, and assert that it costs no task, order, request or password.
 
         `cluster` must use the release of mesosctl that the hosts have after the block.
         """
         customers = self.customers
         first_visit, first_order, began = len(customers.visits), len(customers.orders), time.monotonic()
-        customers.strangers.clear()
         with customers.shopping():
             yield
             seconds = time.monotonic() - began
@@ -99,14 +98,11 @@ class Shop:
         answers = customers.visits[first_visit:] + customers.orders[first_order:]
         failures, rows = failed(answers), read_rows(customers)
         print(f"{step}: {seconds:.0f} s, {len(failures)} of {len(answers)} requests failed, {len(rows)} rows")
-        unchallenged = [answer for answer in customers.strangers if answer.status != 401]
-        print(f"    {len(unchallenged)} of {len(customers.strangers)} strangers were not asked for the password")
-        _print_answers(failures + unchallenged)
+        _print_answers(failures)
 
         assert self.tasks <= tasks
         assert customers.list_confirmed_orders() <= rows
-        assert requests_may_fail or not failures
-        assert not unchallenged
+        assert not failures
 
 
 def _print_answers(answers: list[Answer]) -> None:

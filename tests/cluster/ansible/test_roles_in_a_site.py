@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
 import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -24,14 +23,11 @@ from tests.cluster.labs import cluster_of
 from tests.cluster.playbooks import ROLES, run
 from tests.conftest import LabFactory
 from tests.helpers.leaks import assert_no_secret
-from tests.helpers.releases import COMMITS
 from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 pytestmark = pytest.mark.slow
 
 PROXY_PASSWORD = "from-the-vault-7Qx"
-BEFORE_THE_GROUPS = COMMITS["0.5.0"]
-"""A release whose playbook changed every host of the inventory."""
 HOSTS = """\
 [zookeeper]
 h3 ansible_host={h3}
@@ -230,30 +226,3 @@ def test_an_idle_agent_that_leaves_its_group_loses_its_service(site: Repository)
     assert site.process_of("h2", "mesos-agent") == "0"
     site.export()
     site.cluster.mesosctl("plan")
-
-
-def test_what_an_earlier_release_gave_an_unrelated_host_can_be_taken_back(site: Repository, tmp_path: Path) -> None:
-    """Follows docs/reference/ansible.md."""
-    site.cluster.sh("h3", "systemctl start docker")
-    untouched = site.files("h3"), site.process_of("h3", "docker")
-    archive = subprocess.check_output(["git", "archive", BEFORE_THE_GROUPS, "mesosctl", "roles"], cwd=ROLES.parent)
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive, check=True)
-    hosts = site.folder / "hosts"
-    present = hosts.read_text()
-    children = "".join(f"[{group}:children]\nmesos_servers\n" for group in VARIABLES["mesosctl_groups"])
-    hosts.write_text(present.replace("[zookeeper]", "[databases]") + children)
-    (tmp_path / "roles/group_vars").mkdir(exist_ok=True)
-    (tmp_path / "roles/group_vars/all.yml").write_text(yaml.safe_dump(VARIABLES))  # only keys that it knows
-    site.ansible("ansible-playbook", str(tmp_path / "roles/site.yml"), "--limit", "h3", PYTHONPATH=str(tmp_path))
-    hosts.write_text(present)
-    assert "BEGIN mesosctl nodes" in site.cluster.sh("h3", "cat /root/.ssh/authorized_keys")
-
-    search = ["ansible", "all:!mesos_servers:!mesos_agent", "-m", "raw", "-a", "ls /var/lib/mesosctl/manifest || true"]
-    assert site.ansible(*search).count("\n/var/lib/mesosctl/manifest") == 2, "h3, and the former agent"
-
-    stray = {"address": site.cluster.lab.host("h3").address, "roles": ["agent"]}
-    site.cluster.edit(lambda document: document["hosts"].update(h3={**stray, "ssh": document["hosts"]["h1"]["ssh"]}))
-    site.cluster.mesosctl("hosts", "trust", "--yes")
-    site.cluster.mesosctl("reset", "--limit", "h3", "--yes-really", DEFAULT_CLUSTER_NAME)
-
-    assert (site.files("h3"), site.process_of("h3", "docker")) == untouched

@@ -1,4 +1,7 @@
-"""`docker.settings` with real engines: h1 is set up by 0.8.0, and h2 has no engine. The tests follow each other."""
+"""`docker.settings` with real engines: h1 is set up by the last release, and h2 has no engine.
+
+The tests follow each other.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +17,7 @@ from tests.cluster.apt import INSTALL
 from tests.cluster.labs import initialized, released
 from tests.cluster.playbooks import play
 from tests.conftest import temporary_lab
+from tests.helpers.releases import LAST_RELEASE
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 
@@ -55,9 +59,9 @@ def fail_to_apply(cluster, expect=ExitCode.FAILED):
     return " ".join((done.stdout + done.stderr).split())
 
 
-def test_a_host_of_0_8_shows_no_change(cluster):
-    cluster.edit(lambda document: document.update(docker={"mirrors": [MIRROR]}))
-    previous = released(cluster, "0.8.0", cluster.inventory.parent)
+def test_an_upgraded_host_shows_no_change(cluster):
+    cluster.edit(lambda document: document.update(defaults=3, docker={"mirrors": [MIRROR]}))
+    previous = released(cluster, LAST_RELEASE, cluster.inventory.parent)
     previous.mesosctl("bootstrap", "--yes")
     previous.mesosctl("start-cluster")
     snapshot = f"pidof dockerd; stat -c '%n %y' {DAEMON_JSON} /var/lib/mesosctl/docker-*"

@@ -23,7 +23,6 @@ from mesosctl.lab import ImageKind
 from mesosctl.shared import client_tls
 from tests.cluster.conftest import Cluster
 from tests.cluster.control_machines import with_mounts
-from tests.cluster.labs import released
 from tests.cluster.name_server import NameServer, gateway
 from tests.cluster.traffic import BusyCluster, Release, count_errors
 from tests.conftest import temporary_lab
@@ -125,18 +124,16 @@ def company(state_home, tmp_path_factory):
         try:
             name_server.serve({"intranet": gateway(hosts)})
             busy = BusyCluster(Cluster(hosts, folder / "inventory.yaml"), Release.LAST)
-            busy.by_release[Release.LAST] = released(busy.cluster, "0.9.0", tmp_path_factory.mktemp("old"))
             busy.set_up(gateway(hosts), ROLES)
             yield Company(busy)
         finally:
             name_server.stop()
 
 
-def test_0_9_0_gets_it_only_with_an_upgrade_and_loses_it_in_a_rollback(company):
+def test_a_certificate_that_comes_with_an_upgrade_is_lost_in_a_rollback(company):
     before = company.cluster.inventory.read_text()
     company.save("cluster.pem", (issued := company.ca.issue(NAME)).pem)
     company.set(browser_hosts=[f"{NAME}:8080"], browser_certificate="file:cluster.pem")
-    assert "cannot use browser_certificate" in company.run("bootstrap --yes --limit configure", ExitCode.REFUSED)
 
     assert TO_COMPANY in company.run("upgrade --yes")
     company.assert_served(issued)

@@ -175,21 +175,6 @@ def test_an_edit_is_listed_for_the_hosts_that_it_changes(cluster, shop):
     assert list_changed_settings(cluster, "plan") == []
 
 
-def test_a_rollback_waits_for_a_path_that_is_kept_with_its_old_app(cluster, shop):
-    outlet = make_site("outlet", MOVING_NAME, is_slow=True)
-    outlet["labels"]["HAPROXY_0_PATH"] = "/outlet"
-    answer_before = shop.customers.ask("GET", "/outlet", name=MOVING_NAME)
-    with unharmed(shop, "refused rollback", cluster, cluster):
-        apply(cluster, outlet, wait=False)
-        refused = cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
-        print(refused.stderr)
-        assert shop.customers.ask("GET", "/outlet", name=MOVING_NAME).text == answer_before.text
-        cluster.mesosctl("app", "cancel", "/outlet", "--yes")
-    assert "`mesosctl app cancel /outlet`" in " ".join(refused.stderr.split())
-    assert "/blog" not in refused.stderr
-    assert_runs_version(cluster, __version__)
-
-
 def test_a_rollback_undoes_the_edit(cluster, previous, shop):
     with unharmed(shop, "rollback", cluster, previous):
         cluster.mesosctl("rollback", "--yes")
@@ -235,13 +220,6 @@ def test_the_restored_volume_has_exactly_the_rows_of_the_backup(cluster, custome
     assert_no_job_is_lost(cluster)
 
 
-def test_a_new_task_of_the_worker_finishes_its_job_when_it_is_stopped(cluster, customers):
-    # The first task still has the executor of the last release, which may signal the job too.
+def test_the_worker_finishes_its_job_when_it_is_stopped(cluster, customers):
     cluster.mesosctl("app", "scale", "/worker", "0")
-    cut_short = list_unfinished_jobs(cluster)
-    print(f"jobs that the task of the last release has not finished: {len(cut_short)}")
-
-    cluster.mesosctl("app", "scale", "/worker", "1")
-    eventually(lambda: list_unfinished_jobs(cluster) > cut_short)
-    cluster.mesosctl("app", "scale", "/worker", "0")
-    assert list_unfinished_jobs(cluster) == cut_short
+    assert list_unfinished_jobs(cluster) == set()

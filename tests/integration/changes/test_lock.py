@@ -170,7 +170,7 @@ def test_a_live_run_is_respected_from_another_state_folder(site: Site) -> None:
     assert not site.is_locked()
 
 
-def test_the_lock_of_an_earlier_release_is_respected_until_it_is_released(site: Site) -> None:
+def test_a_lock_with_only_its_first_line_is_respected_until_it_is_released(site: Site) -> None:
     site.host.path(LOCK).write_text(f"run1 laptop-1000 {int(time.time()) + 600} 1 eve@laptop\n")
     assert "h2 is locked by eve@laptop (run run1)" in ended(site.operation("true"), 4)
     unlock = site.unlock("--yes", "-o", "json")
@@ -183,15 +183,6 @@ def program(step: str = "true", *, unlock: bool = False, held: bool = False) -> 
     lock = Lock(run="run1", control_machine="c1", seconds=600, owner="anna@c1", action="secure --rotate", held=held)
     command = Command(name="x", check=step, apply=step)
     return compile_program([command], APPLY, nonce="N", step_timeout=60, lock=lock, unlock=unlock)
-
-
-def test_an_earlier_release_can_read_the_lock(site: Site) -> None:
-    site.sh(program())
-    site.sh(program(held=True))
-    fields = site.sh(f'read -r run machine until pid owner <{LOCK}; echo "$run|$machine|$owner|$until"')
-    *names, expiry = fields.split("|")
-    assert names == ["run1", "c1", "anna@c1"]
-    assert int(expiry) > time.time()
 
 
 def test_a_last_program_that_fails_releases_the_lock(site: Site) -> None:

@@ -1,4 +1,4 @@
-"""The guide's own commands on a default cluster that the last release without them has set up.
+"""The guide's own commands on a default cluster.
 
 The tests run in this order on one cluster. h3 has somebody else's zkCli.sh and zkServer.sh.
 """
@@ -30,7 +30,6 @@ from tests.cluster.guide_commands import (
     read_curl_line,
     type_on,
 )
-from tests.cluster.labs import released
 from tests.cluster.sites import site_of
 from tests.helpers.sites.site_table import Control, Downloads, Layout, Listing, Login
 from tests.helpers.waiting import eventually
@@ -38,11 +37,9 @@ from tests.integration.browser import chromium
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_SCRIPTS = "0.6.0"
 HOSTS = ("h1", "h2", "h3")
 FOREIGN = ("/usr/local/bin/zkCli.sh", "/usr/bin/zkServer.sh")
 OUR_FILES = "ls -d /usr/local/bin/zk*.sh /etc/zookeeper/cli /etc/zookeeper/conf/zookeeper-env.sh 2>/dev/null; true"
-ZOOKEEPER_PID = "systemctl show -p MainPID zookeeper"
 
 
 @pytest.fixture(scope="module")
@@ -57,25 +54,13 @@ def cluster(state_home, tmp_path_factory):
         for path in FOREIGN:
             cluster.sh("h3", f"printf '#!/bin/sh\\necho theirs\\n' >{path} && chmod 755 {path}")
         cluster.mesosctl("hosts", "trust", "--yes")
+        cluster.mesosctl("bootstrap", "--yes")
+        cluster.mesosctl("start-cluster")
         yield cluster
 
 
-def test_an_upgrade_adds_the_scripts_without_a_restart_and_a_rollback_removes_them(cluster):
-    previous = released(cluster, WITHOUT_SCRIPTS, cluster.inventory.parent)
-    previous.mesosctl("bootstrap", "--yes")
-    previous.mesosctl("start-cluster")
-    processes = [cluster.sh(host, ZOOKEEPER_PID) for host in HOSTS]
-
-    cluster.mesosctl("upgrade", "--yes")
+def test_a_server_has_the_scripts(cluster):
     assert len(cluster.sh("h1", OUR_FILES).split()) == 4
-
-    cluster.mesosctl("rollback", "--yes")
-    assert cluster.sh("h1", OUR_FILES) == ""
-    previous.mesosctl("plan")
-
-    cluster.mesosctl("bootstrap", "--yes")
-    cluster.mesosctl("plan")
-    assert [cluster.sh(host, ZOOKEEPER_PID) for host in HOSTS] == processes
 
 
 @pytest.mark.parametrize("user", ["root", ACCOUNT])

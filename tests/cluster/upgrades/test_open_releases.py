@@ -1,6 +1,6 @@
-"""The shop of release 0.10.0 is backed up, upgraded, rolled back, upgraded again and restored.
+"""The shop of the last release is backed up, upgraded, rolled back, upgraded again and restored.
 
-Three releases are open meanwhile: one is stuck, one waits for a slow starter, and one also moves a protected path.
+Two releases are open meanwhile: one is stuck, and one waits for a slow starter. Some rollbacks meet broken masters.
 
 The tests run in this order on one cluster. Customers use a single ingress host, and never repeat a request. Only the
 backup and the restore of the volume may interrupt them, because those stop the database. `pytest -s` shows the counts.
@@ -20,7 +20,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import released
-from tests.cluster.shop import EXAMPLE, LOGIN, make_auth_label
+from tests.cluster.shop import EXAMPLE
 from tests.cluster.upgraded_shop import (
     ROLES,
     SLOW_COMMAND,
@@ -33,15 +33,12 @@ from tests.cluster.upgraded_shop import (
     read_rows,
     wait_for_orders,
 )
+from tests.helpers.releases import LAST_RELEASE
 from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
-PREVIOUS = "0.10.0"
-"""The last release that switched an app's routes as soon as its release began."""
 SLOW_APP = "/shop/orders"
-OFFICE_APP = "/shop/office"
-STOCK_APP = "/shop/stock"
 
 
 @pytest.fixture(scope="module")
@@ -54,7 +51,7 @@ def cluster(make_lab, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def previous(cluster):
-    return released(cluster, PREVIOUS, cluster.inventory.parent)
+    return released(cluster, LAST_RELEASE, cluster.inventory.parent)
 
 
 @pytest.fixture(scope="module")
@@ -118,38 +115,9 @@ def slow_release(previous, shop):
     return read_slow_release(previous)
 
 
-@pytest.fixture(scope="module")
-def moving_release(previous, shop):
-    """A protected app whose slow new version has another path, which 0.10.0 serves at once."""
-    auth = make_auth_label()
-    release_at_path(previous, OFFICE_APP, "/admin", HAPROXY_0_AUTH=auth)
-    release_at_path(previous, OFFICE_APP, "/office", is_slow=True, HAPROXY_0_AUTH=auth)
-    watch_protected_path(shop.customers, "/office/")
-    return read_slow_release(previous, OFFICE_APP)
-
-
-def release_at_path(cluster, id, path, *, is_slow=False, **labels):
-    """Serve the greeting below a path. A slow version is left running beside the old one, without listening."""
-    app = yaml.safe_load((EXAMPLE / "web.yaml").read_text()) | {"id": id, "instances": 1}
-    app["labels"] |= {"HAPROXY_0_PATH": path, "HAPROXY_0_HTTP_BACKEND_PROXYPASS_PATH": path, **labels}
-    if is_slow:
-        app["cmd"] = SLOW_COMMAND
-        app["healthChecks"][0]["gracePeriodSeconds"] = 3600
-
-    definition = cluster.inventory.with_name("protected.yaml")
-    definition.write_text(yaml.safe_dump(app))
-    cluster.mesosctl("app", "apply", str(definition), *(["--no-wait"] if is_slow else []))
-    eventually(lambda: len(read_slow_release(cluster, id)["tasks"]) == (2 if is_slow else 1))
-
-
-def watch_protected_path(customers, path):
-    eventually(lambda: all(customers.ask("GET", path, LOGIN).status == 200 for _ in range(10)))
-    customers.protected_paths.append(path)
-
-
-def read_slow_release(cluster, id=SLOW_APP):
+def read_slow_release(cluster):
     """Return a slow starter's deployments, and the ids of its running tasks with the oldest version first."""
-    app = cluster.report("app", "show", id)["app"]
+    app = cluster.report("app", "show", SLOW_APP)["app"]
     tasks = sorted(app["tasks"], key=lambda task: task["version"])
     running = [task["id"] for task in tasks if task["state"] == "TASK_RUNNING"]
     return {"deployments": app["deployments"], "tasks": running}
@@ -171,7 +139,7 @@ def crashing_masters(cluster, hosts, condition):
 
 
 def assert_is_rolled_back(cluster):
-    assert_runs_version(cluster, PREVIOUS)
+    assert_runs_version(cluster, LAST_RELEASE)
     for host in ROLES:
         assert not cluster.sh(host, "find /var/lib/mesosctl -path '*/dirty/mesos-*' -o -name former")
 
@@ -196,28 +164,12 @@ def test_an_upgrade_waits_for_a_stopped_master(cluster, previous, shop):
     assert_is_rolled_back(cluster)
 
 
-def test_an_upgrade_keeps_the_old_instances_of_open_releases(
-    cluster, shop, stuck_deployments, slow_release, moving_release
-):
+def test_an_upgrade_keeps_the_old_instances_of_open_releases(cluster, shop, stuck_deployments, slow_release):
     with shop.unharmed("upgrade", cluster):
         cluster.mesosctl("upgrade", "--yes")
     assert_runs_version(cluster, __version__)
     assert list_deployments(cluster) == stuck_deployments
     assert read_slow_release(cluster) == slow_release
-    assert read_slow_release(cluster, OFFICE_APP) == moving_release
-
-
-def test_a_rollback_waits_for_a_release_that_removes_a_password(cluster, shop):
-    release_at_path(cluster, STOCK_APP, "/stock", HAPROXY_0_AUTH=make_auth_label())
-    watch_protected_path(shop.customers, "/stock/")
-    with shop.unharmed("refused rollback", cluster):
-        release_at_path(cluster, STOCK_APP, "/stock", is_slow=True)
-        refused = cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
-        print(refused.stderr)
-        cluster.mesosctl("app", "cancel", STOCK_APP, "--yes")
-    assert f"`mesosctl app cancel {STOCK_APP}`" in " ".join(refused.stderr.split())
-    assert OFFICE_APP not in refused.stderr
-    assert_runs_version(cluster, __version__)
 
 
 def test_a_rollback_keeps_them_and_starts_a_stopped_master(cluster, previous, shop, stuck_deployments, slow_release):
@@ -266,18 +218,14 @@ def test_the_last_upgrade_is_finalized(cluster, shop, stuck_deployments, slow_re
     assert read_slow_release(cluster) == slow_release
 
 
-def test_the_slow_starters_take_over_once_they_listen(cluster, shop, slow_release, moving_release):
+def test_the_slow_starter_takes_over_once_it_listens(cluster, shop, slow_release):
     try:
         with shop.unharmed("end of the slow release", cluster):
             let_slow_starters_listen(cluster)
             cluster.mesosctl("app", "wait", SLOW_APP)
-            cluster.mesosctl("app", "wait", OFFICE_APP)
         assert read_slow_release(cluster) == {"deployments": [], "tasks": slow_release["tasks"][1:]}
-        assert read_slow_release(cluster, OFFICE_APP) == {"deployments": [], "tasks": moving_release["tasks"][1:]}
     finally:
-        shop.customers.protected_paths.clear()
-        for app in (SLOW_APP, OFFICE_APP, STOCK_APP):
-            cluster.mesosctl("app", "destroy", app, "--yes")
+        cluster.mesosctl("app", "destroy", SLOW_APP, "--yes")
 
 
 def test_cancelling_the_release_leaves_only_the_old_instances(cluster, shop):

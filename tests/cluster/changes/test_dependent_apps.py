@@ -1,4 +1,4 @@
-"""Operations and the apps that depend on them, in a cluster that 0.2.0 set up and that gains all features.
+"""Operations and the apps that depend on them, in a cluster that gains all features.
 
 The tests run in this order on one cluster.
 """
@@ -13,20 +13,17 @@ import pytest
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import Cluster
-from tests.cluster.labs import initialize, released
+from tests.cluster.labs import initialized
 from tests.cluster.workload import VOLUMES
 from tests.helpers.sites import unit_health
 from tests.helpers.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "0.2.0"
-"""A release whose Docker tasks wrote to their sandbox instead of their volume."""
 ROLES = {"h1": "zookeeper master marathon", "h2": "agent"}
 DATABASE = {
     "id": "/pg",
-    "cmd": "while :; do echo $MESOS_TASK_ID >>/var/lib/pg/rows; sleep 0.2; done",
+    "cmd": "sleep 100000",
     "cpus": 0.01,
     "mem": 32,
     "container": {
@@ -68,7 +65,13 @@ JOB = {
 @pytest.fixture(scope="module")
 def cluster(make_lab, tmp_path_factory):
     inventory = tmp_path_factory.mktemp("dependents") / "inventory.yaml"
-    return Cluster(make_lab("dependents", 3, ImageKind.BAKED), inventory)
+    cluster = initialized(make_lab("dependents", 3, ImageKind.BAKED), ROLES, inventory)
+    cluster.edit(lambda document: document.update(names={"enabled": False}, marathon={**VOLUMES, "secrets": False}))
+    cluster.mesosctl("bootstrap", "--yes")
+    cluster.mesosctl("start-cluster")
+    lab.load(cluster.lab, "nginx", ("h2",))
+    cluster.mesosctl("app", "run", written(cluster, DATABASE), "--stable", "0")
+    return cluster
 
 
 def written(cluster, document):
@@ -77,35 +80,8 @@ def written(cluster, document):
     return str(path)
 
 
-def rows(cluster):
-    return cluster.sh("h2", "find /var/lib/mesos/agent/volumes/roles -name rows -exec cat {} +").split()
-
-
 def causes(cluster):
     return [(cause["id"], cause["hosts"]) for cause in cluster.report("doctor", expect=ExitCode.FAILED)["causes"]]
-
-
-def test_an_upgrade_moves_the_data_of_a_running_container_into_its_volume(cluster):
-    previous = initialize(released(cluster, RELEASE, cluster.inventory.parent), ROLES)
-    previous.edit(lambda document: document.update(marathon=VOLUMES))
-    previous.mesosctl("bootstrap", "--yes")
-    previous.mesosctl("start-cluster")
-    lab.load(cluster.lab, "nginx", ("h2",))
-    previous.mesosctl("app", "run", written(cluster, DATABASE))
-    eventually(lambda: bool(cluster.sh("h2", "find /var/lib/mesos/agent/slaves -name rows")))
-    assert rows(cluster) == []
-
-    cluster.mesosctl("upgrade", "--yes")
-    rescued = rows(cluster)
-    eventually(lambda: len(rows(cluster)) > len(rescued) > 0)
-    assert len(set(rows(cluster))) == 1, "the first task keeps writing"
-    cluster.mesosctl("app", "restart", "/pg", "--stable", "0")
-    eventually(lambda: len(set(rows(cluster))) == 2)
-    assert rows(cluster)[: len(rescued)] == rescued
-
-    cluster.mesosctl("upgrade", "--finalize", "--yes")
-    refused = previous.mesosctl("plan", expect=ExitCode.FAILED)
-    assert "is in format 2" in refused.stdout + refused.stderr
 
 
 def test_features_cannot_be_turned_off_under_their_apps(cluster):

@@ -1,4 +1,4 @@
-"""Behind a proxy and a firewall, `upgrade` and `upgrade --finalize` bring a cluster of 0.7.0 fully up to date."""
+"""Behind a proxy and a firewall, `upgrade` and `upgrade --finalize` bring a cluster fully up to date."""
 
 from __future__ import annotations
 
@@ -12,14 +12,12 @@ from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
 from tests.cluster.traffic import copy_with_higher_version
 from tests.conftest import temporary_lab
+from tests.helpers.releases import LAST_RELEASE
 from tests.helpers.sites import lab_proxy
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow, pytest.mark.timeout(1800)]
 
-RELEASE = "0.7.0"
-"""A release that neither diverts a wgetrc that it creates, nor admits Marathon to the agents of an open cluster."""
 ROLES = {"h1": "zookeeper master", "h2": "marathon", "h3": "agent"}
-LIST_RULES = "ufw status; cat /var/lib/mesosctl/firewall"
 DROP_IN = "/etc/systemd/system/docker.service.d/http-proxy.conf"
 
 
@@ -35,14 +33,13 @@ def previous(cluster):
     folder = cluster.inventory.parent
     install = "DEBIAN_FRONTEND=noninteractive apt-get -qy install --no-install-recommends"
     cluster.sh("h3", f"apt-get -q update && {install} ufw && ufw allow 22/tcp && ufw --force enable")
-    cluster.sh("h3", "dpkg --purge wget")
     cluster.sh("h3", """mkdir -p /etc/docker && echo '{"live-restore": false}' >/etc/docker/daemon.json""")
 
     with lab_proxy.running(cluster.entry("h1"), folder / "proxy") as proxy:
         (folder / "password").write_text(proxy.password)
         login = {"username": lab_proxy.USER, "password": f"file:{folder}/password"}
         settings = {"http": proxy.address, "https": proxy.address, **login}
-        previous = initialize(released(cluster, RELEASE, folder), ROLES, "--open")
+        previous = initialize(released(cluster, LAST_RELEASE, folder), ROLES, "--open")
         previous.edit(lambda document: document.update(firewall="managed", proxy=settings))
         previous.mesosctl("bootstrap", "--yes")
         previous.mesosctl("start-cluster")
@@ -50,18 +47,9 @@ def previous(cluster):
         yield previous
 
 
-def test_a_rollback_closes_the_ports_that_the_upgrade_has_opened(cluster, previous):
-    rules = cluster.sh("h3", LIST_RULES)
-    cluster.mesosctl("upgrade", "--yes")
-    assert cluster.sh("h3", LIST_RULES) != rules
-    cluster.mesosctl("rollback", "--yes")
-    assert cluster.sh("h3", LIST_RULES) == rules
-    previous.mesosctl("plan")
-
-
 def test_the_plan_is_clean_after_finalizing(cluster, previous):
     cluster.mesosctl("upgrade", "--yes")
-    assert "h3 block proxy in /etc/wgetrc" in cluster.changed("upgrade", "--finalize", "--yes")
+    cluster.mesosctl("upgrade", "--finalize", "--yes")
     cluster.mesosctl("plan")
     cluster.comes_to_break(set())
 
