@@ -60,7 +60,7 @@ argument_specs:
               rpm_folder:
                 type: str
                 description: The folder of Docker's repository that hosts of the RHEL family use. C(auto)
-                  chooses rhel on RHEL itself and on new hosts of release 8, and centos otherwise.
+                  chooses rhel on RHEL itself and on release 8, and centos otherwise.
                 choices:
                   - auto
                   - rhel
