@@ -81,8 +81,6 @@ class _CamelCaseStruct(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
 
 
 class MarathonConfigAnswer(msgspec.Struct, frozen=True, kw_only=True):
-    features: tuple[str, ...] = ()
-    mesos_role: str | None = None
     mesos_leader_ui_url: str | None = None
 
 
@@ -94,10 +92,7 @@ class InfoAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     master_url: str | None = None
     config: MarathonConfigAnswer = msgspec.field(default=MarathonConfigAnswer(), name="marathon_config")
     setup: dict[str, Any] | None = None
-    """The server settings that determine which definitions Marathon accepts, such as its role and its features.
-
-    This is the JSON of a `marathon_model.Setup`. Only the Marathon of mesosctl 0.2 or later sends this field.
-    """
+    """The JSON of a `marathon_model.Setup`: the settings that determine which definitions Marathon accepts."""
 
 
 class ActionAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
@@ -229,44 +224,3 @@ class LogPart(_CamelCaseStruct, frozen=True, kw_only=True):
     next_offset: int = 0
     size: int = 0
     page: LogPage | None = None
-
-
-class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):
-    """The rule by which the ingress, which is the cluster's HAProxy, serves one port of an app."""
-
-    index: int = 0
-    """The position of that port among the app's ports."""
-    port: int | None = None
-    groups: tuple[str, ...] = ()
-    mode: str = "tcp"
-    hosts: tuple[str, ...] = ()
-    paths: tuple[str, ...] = ()
-
-
-class RoutesAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
-    """The response of `/v2/ingress?id=APP`, with the routes of one app."""
-
-    routes: tuple[RouteAnswer, ...] = ()
-    problems: dict[str, tuple[str, ...]] = {}
-    """The errors in the Marathon labels that configure the ingress, by app id."""
-    attached: bool = False
-    """Whether an ingress is reading the routes from this Marathon."""
-
-
-class VipAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
-    name: str
-    port: int
-
-
-class AppNamesAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
-    names: tuple[str, ...] = ()
-    vips: tuple[VipAnswer, ...] = ()
-    problems: tuple[str, ...] = ()
-
-
-class NameListAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
-    """The response of `/v2/names?id=APP`, with the DNS names and virtual IPs of apps."""
-
-    apps: dict[str, AppNamesAnswer] = {}
-    attached: bool = False
-    """Whether a DNS server is reading the names from this Marathon."""

@@ -39,7 +39,7 @@ class ActiveRun(NamedTuple):
 
 
 class NoJobsError(MarathonError):
-    """This Marathon does not support jobs. It is either Apache Marathon, or from an earlier release of mesosctl."""
+    """This is Apache Marathon, which does not support jobs."""
 
 
 class JobClient:
@@ -53,9 +53,9 @@ class JobClient:
             answer = self.marathon.request("GET", _JOBS, query={"embed": list(embed)})
         except NotFound:
             raise NoJobsError(
-                "this Marathon has no jobs: it is Apache's, or from an earlier release of mesosctl",
+                "this Marathon has no jobs: it is Apache's",
                 where=self.marathon.url,
-                fix="jobs need the Marathon of this release; see `mesosctl upgrade`",
+                fix="jobs need mesosctl's bundled Marathon",
             ) from None
         return self._decode(answer, list[JobStatus])
 

@@ -7,7 +7,7 @@ from functools import partial
 from itertools import accumulate, pairwise
 from typing import NamedTuple, Protocol
 
-from mesosctl.clients.errors import InvalidDefinition, MarathonError
+from mesosctl.clients.errors import MarathonError
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.log_pages import MAX_ROTATED_FILES, STREAMS, Extent, LogPage, Mark, Period, find_file, name_file
@@ -76,7 +76,7 @@ class MarathonFiles:
 
 
 class UnindexedLog:
-    """Makes pages without times, for Apache Mesos, for mesosctl before 0.9, and for files other than logs.
+    """Makes pages without times, for Apache Mesos, and for files other than logs.
 
     Only this object knows their positions. It recognizes a rotated file by its first bytes. `after` is the position up
     to which the log has been read from an index, or 0.
@@ -85,7 +85,6 @@ class UnindexedLog:
     def __init__(self, files: LogFiles, name: str, after: int) -> None:
         self._files = files
         self._name = name
-        self.sees_rotated_files = True
         self._first_rotated = _EMPTY
         heads = self._read_heads()
         self._heads = heads[:1] if after else heads
@@ -144,11 +143,8 @@ class UnindexedLog:
         return heads
 
     def _read_rotated_head(self, age: int) -> FilePiece:
-        if self._name in STREAMS and self.sees_rotated_files:
-            try:
-                return self._files.read_file(name_file(self._name, age), 0, _HEAD_BYTES)
-            except InvalidDefinition:  # Marathon refuses the file's name.
-                self.sees_rotated_files = False
+        if self._name in STREAMS:
+            return self._files.read_file(name_file(self._name, age), 0, _HEAD_BYTES)
         return _EMPTY
 
     def _list_extents(self) -> tuple[Extent, ...]:

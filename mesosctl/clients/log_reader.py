@@ -21,9 +21,6 @@ ROTATED_AWAY = "the log was rotated or truncated, and any earlier lines are no l
 GAP = "lines are missing here, because the log was rotated or truncated before they were read"
 SEAM = "lines may be missing or repeated where the log was rotated"
 LONG_LINE = "a line of more than 1 MB is shown in several parts"
-OLD_MARATHON = (
-    "this Marathon does not serve rotated files, so earlier lines may be missing; `mesosctl upgrade` fixes that"
-)
 
 
 class LogText(NamedTuple):
@@ -58,7 +55,6 @@ class LogReader:
         """The position at which the next call of `read` stops, if `seek` has chosen one."""
         self._is_stopped_early = False
         self._lines_to_skip = 0
-        self._may_lack_rotated_files = False
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
         self._unfinished = LogText("", Mark(0))
 
@@ -89,14 +85,9 @@ class LogReader:
                 self._position, self._lines_to_skip = start, surplus
                 self._wanted_from = max(self._wanted_from, start + 1)
                 return
-        self._may_lack_rotated_files = self._unindexed is not None and not self._unindexed.sees_rotated_files
 
     def read(self) -> Iterator[LogText]:
         """Yield the output up to the log's present end, even if the task writes faster than this reads."""
-        if self._may_lack_rotated_files:
-            self._may_lack_rotated_files = False
-            yield LogText(OLD_MARATHON, Mark(0), is_note=True)
-
         stop, self._stop = self._stop, None
         self._is_stopped_early &= stop is not None
         while stop is None or self._position < stop:

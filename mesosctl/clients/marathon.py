@@ -12,10 +12,11 @@ overrides a deployment that is in progress. With `check`, old instances stay unt
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from http import HTTPStatus
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import quote
 
 import msgspec
@@ -27,9 +28,7 @@ from mesosctl.clients.answers import (
     InfoAnswer,
     LogPart,
     LogSources,
-    NameListAnswer,
     QueueAnswer,
-    RoutesAnswer,
     Spec,
     Struct,
     Verbatim,
@@ -38,6 +37,7 @@ from mesosctl.clients.answers import (
 from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, make_marathon_error
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers import ports, verdict
+from mesosctl.shared.marathon_model.answers.origin import BUILDREF, RELEASE_HEADER
 from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability, TaskListener
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
@@ -78,7 +78,7 @@ class MarathonClient:
 
     def __init__(self, servers: Sequence[HttpClient]) -> None:
         self._servers = list(servers)
-        self._info: InfoAnswer | None = None
+        self._release: str | None = None
 
     @property
     def url(self) -> str:
@@ -106,14 +106,26 @@ class MarathonClient:
                 return server
         return self._servers[-1]
 
-    def cached_info(self) -> InfoAnswer:
-        """Return Marathon's `/v2/info`, including the server settings in its field `setup`.
+    def info(self) -> InfoAnswer:
+        """Return Marathon's `/v2/info`, including the server settings in its field `setup`."""
+        return self._get(InfoAnswer, "/v2/info", {"embed": "setup"})
 
-        The response is fetched only once, so use it only for values that cannot change during a command.
+    def find_release(self) -> str | None:
+        """Return the release of mesosctl that this Marathon belongs to, or None for Apache Marathon.
+
+        The result is "" if the release is too old to tell. Usually an earlier response has had it in a header.
         """
-        if self._info is None:
-            self._info = self._get(InfoAnswer, "/v2/info", {"embed": "setup"})
-        return self._info
+        is_bundled = self._release or self.info().buildref == BUILDREF
+        if self._release or not is_bundled:
+            return self._release
+
+        # Release 0.12.0 does not send the header, but its web UI knows the release.
+        try:
+            script = self._send_request("GET", "/ui/page/version.js").body.decode(errors="replace")
+        except (NotFound, Forbidden):
+            return ""
+        match = re.search(r'MESOSCTL_VERSION = "(.*)"', script)
+        return match[1] if match else ""
 
     def apps(self, *, id: str | None = None, label: str | None = None, embed: Sequence[str] = ()) -> list[AppOrPod]:
         """Return the apps whose id contains `id` and that match the selector `label`, such as `tier==web`."""
@@ -203,14 +215,14 @@ class MarathonClient:
     def overview(self, id: str) -> AppOverview | None:
         """Return a summary of an app or a pod, with its diagnosis, URLs and DNS names.
 
-        Return None if the server is Apache Marathon, or comes from a mesosctl release before 0.4.
+        Return None if the server is Apache Marathon.
         """
         return self._get_if_supported(AppOverview, "/v2/overview", id)
 
     def ports(self, id: str) -> Sequence[ports.AppPort]:
         """Return the ports of an app or a pod.
 
-        The result is empty if the server is Apache Marathon, or comes from a mesosctl release before 0.5.
+        The result is empty if the server is Apache Marathon.
         """
         port_list = self._get_if_supported(ports.PortList, ports.PATH, id)
         return port_list.ports if port_list else ()
@@ -218,7 +230,7 @@ class MarathonClient:
     def availability(self, id: str) -> Sequence[InstanceAvailability] | None:
         """Return whether each instance of an app or a pod works.
 
-        Return None if the server is Apache Marathon, or comes from a mesosctl release before 0.9.
+        Return None if the server is Apache Marathon.
         """
         port_list = self._get_if_supported(ports.PortList, ports.PATH, id, instances="true")
         return port_list.instances if port_list else None
@@ -226,29 +238,25 @@ class MarathonClient:
     def listeners(self, id: str, instance: str) -> Sequence[TaskListener] | None:
         """Return the TCP sockets on which one instance of an app or a pod listens, or None if that is unknown.
 
-        Only mesosctl's own Marathon and agents can tell, from version 0.7 on.
+        Only mesosctl's own Marathon and agents can tell.
         """
         try:
             return self._get(ports.ListenerList, ports.LISTENERS_PATH, {"id": id, "instance": instance}).listeners
-        except (NotFound, Forbidden):
+        except (NotFound, Forbidden):  # The master checks the credentials too.
             return None
 
-    def routes(self, id: str) -> RoutesAnswer | None:
-        """Return the rules by which the cluster's HAProxy serves an app, or None if this Marathon has no such rules."""
-        return self._get_if_supported(RoutesAnswer, "/v2/ingress", id)
-
-    def names(self, id: str) -> NameListAnswer | None:
-        """Return the DNS names of an app, or None if this Marathon does not support them."""
-        return self._get_if_supported(NameListAnswer, "/v2/names", id)
+    def is_attached(self, service: Literal["ingress", "names"]) -> bool:
+        """Return whether an ingress, or a DNS service, is reading from this Marathon."""
+        answer = self._get_if_supported(Json, f"/v2/{service}", "/")
+        return bool(answer and answer.get("attached"))
 
     def verdict(self, change: verdict.Change) -> verdict.Verdict | None:
         """Ask whether Marathon would accept a change, and what the consequences would be. Nothing is changed.
 
-        Return None if the server is Apache Marathon, or comes from a mesosctl release before 0.4.
+        Return None if the server is Apache Marathon, or if the user may only read.
         """
         try:
             answer = self._send_request("POST", verdict.PATH, msgspec.to_builtins(change), is_repeatable=True)
-        # Before 0.4, mesosctl's Marathon answers 403 for an unknown route, unless the user is an admin.
         except (NotFound, NoSuchMethod, Forbidden):
             return None
         return decode_answer(self._parse_json(answer), verdict.Verdict, self.url)
@@ -395,8 +403,7 @@ class MarathonClient:
         """GET a route for one app or pod, or return None if this Marathon does not have the route."""
         try:
             return self._get(kind, path, {"id": id, **query})
-        # An old Marathon of mesosctl answers 403 instead of 404 for an unknown route, unless the user is an admin.
-        except (NotFound, Forbidden):
+        except NotFound:
             return None
 
     def _get_object(self, path: str, query: Mapping[str, Any] | None = None) -> Json:
@@ -460,6 +467,7 @@ class MarathonClient:
 
             self._servers.remove(server)
             self._servers.insert(0, server)
+            self._release = answer.headers.get(RELEASE_HEADER.lower(), self._release)
             if problem:
                 raise problem
             return answer

@@ -26,7 +26,7 @@ class SecretClient:
         try:
             answer = self._marathon.request("GET", PATH)
         except NotFound:
-            fix = "it needs the bundled Marathon of this release: mesosctl upgrade"
+            fix = "secrets need mesosctl's bundled Marathon"
             raise MarathonError("this Marathon cannot store secrets", where=self._marathon.url, fix=fix) from None
         return {secret.name: secret for secret in self._decode(answer, SecretList).secrets}
 

@@ -10,7 +10,6 @@ Apache Marathon sends no diagnosis. In that case, this module derives the status
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import field, replace
@@ -127,7 +126,7 @@ class Instance:
     """Whether the instance is being killed, is lost, or will not be started because the app was scaled down."""
 
     def is_on(self, agent: Agent) -> bool:
-        # Older Marathons report only the host of a pod's instance, not the agent's id.
+        # Older releases of Apache Marathon report only the host of a pod's instance, not the agent's id.
         return self.agent == agent.id if self.agent else self.host == agent.hostname
 
     @property
@@ -622,10 +621,7 @@ def _read_crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
         at=failing.at,
     )
 
-    # Older releases of mesosctl's Marathon do not report `in_a_row`. Estimate it as the average number of crashes per
-    # instance.
-    average = math.ceil(failing.crashes / max(failing.instances, 1))
-    return CrashLoop(failing.in_a_row or average, last)
+    return CrashLoop(failing.in_a_row, last)
 
 
 def _read_queue_item(item: QueueAnswer) -> Waiting:

@@ -83,8 +83,7 @@ class StoredVolume(Volume):
     young_trash_room: int | None = None
     """How many more bytes fit on the disk before even an entry that is less than a day old may be deleted.
 
-    This is None for an older entry. It is also None on agents of mesosctl 0.6.0 or earlier, which give new entries no
-    special protection.
+    This is None for an older entry.
     """
 
     @property
@@ -226,7 +225,7 @@ class Trash:
     def open_inbox(self, volume: Volume) -> Inbox:
         """Create an entry into which new data for a volume can be written.
 
-        Raises NotFoundOnAgent if the agent does not have the volume, or is too old to receive data.
+        Raises NotFoundOnAgent if the agent does not have the volume.
         """
         answer = self._request(volume.host, "POST", "/trash/receive", {"volume": volume.id})
         return Inbox(volume, answer["entry"], answer["path"])
@@ -272,8 +271,7 @@ class Trash:
 
         try:
             listing = self._request(report.host, "GET", f"/volumes{query}")
-        # An agent from an old release of mesosctl has no trash, and therefore lacks this route.
-        except NotFoundOnAgent:
+        except NotFoundOnAgent:  # The inventory asks for the bundled runtime, but the host still runs Apache Mesos.
             return basic
         except MesosctlError as error:
             return replace(basic, error=error)

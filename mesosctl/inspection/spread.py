@@ -86,5 +86,5 @@ def _suggest_fix(app: AppState) -> str:
         return f"instances stay with their volumes: the constraint {_CONSTRAINT} spreads only new ones"
     if any(rule.operator == "GROUP_BY" for rule in requirements.read_constraints(app.spec)):
         return f"mesosctl app restart {app.id}"
-    # Apache Marathon and earlier releases of the bundled Marathon spread an app only if it has a constraint.
+    # Apache Marathon spreads an app only if it has a constraint.
     return f"mesosctl app restart {app.id} (if it stays on one host, give it the constraint {_CONSTRAINT})"

@@ -70,11 +70,7 @@ class RunningExecutor(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Resources that an agent asks the master not to offer for now.
-
-    Masters of older mesosctl releases ignore this request. They offer the resources anyway, and a task that gets these
-    resources fails.
-    """
+    """Resources that an agent asks the master not to offer for now."""
 
     disks: frozenset[str] = field(name="disks", default=frozenset())
     """The root directories of MOUNT disks whose old data has not been deleted yet."""
@@ -170,10 +166,7 @@ class Registered(Message, frozen=True, tag="Registered"):
     ping_seconds: float = field(name="ping_seconds")
     """The seconds between two pings. An agent reconnects if it gets no ping for five such intervals."""
     cluster_size: int | None = field(name="cluster_size", default=None)
-    """The number of agents in the cluster. This many agents would register at once if the leading master changed.
-
-    Masters before mesosctl 0.4 do not send this field.
-    """
+    """The number of agents in the cluster. This many agents would register at once if the leading master changed."""
 
 
 class Refused(Message, frozen=True, tag="Refused"):

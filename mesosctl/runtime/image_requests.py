@@ -35,7 +35,7 @@ class UsedImage(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     digest: _Hash = ""
     """The digest by which other agents can pull the image. It is empty unless the image came from a registry."""
     fingerprint: _Hash = ""
-    """Identifies the build in either of Docker's image stores. It is empty up to mesosctl 0.8."""
+    """Identifies the build in either of Docker's image stores. Old records lack it."""
     problem: Annotated[str, msgspec.Meta(max_length=1000)] = ""
     """Why the agent had to use another image than it was asked to."""
 

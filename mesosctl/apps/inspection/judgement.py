@@ -6,7 +6,7 @@ the command passes to `FailureDetector.check`.
 
 Marathon judges a release itself, and the detector passes that verdict on. Without a verdict, the detector judges the
 app's "symptoms": signs of trouble such as repeated crashes. That is the case for a rollback, for an app whose own
-release is over, and with the Marathons of `earlier_marathons.py`.
+release is over, and with Apache Marathon.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from mesosctl.apps.inspection.earlier_marathons import SymptomObserver
+from mesosctl.apps.inspection.apache_marathon import SymptomObserver
 from mesosctl.apps.inspection.waiting import DeploymentError, DeploymentReplaced, Snapshot
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.specs import find_longest_grace
@@ -114,8 +114,7 @@ class FailureDetector:
             if app.waits_for == WaitsFor.OTHER_APPS or id in snapshot.replaced:
                 continue
 
-            reported_symptoms = app.diagnosis.symptoms if app.diagnosis else None
-            symptoms = derived_symptoms[id] if reported_symptoms is None else reported_symptoms
+            symptoms = (app.diagnosis.symptoms or ()) if app.diagnosis else derived_symptoms[id]
             symptoms = discount_earlier_refusals(symptoms, self._clock() - self._began)
             if not self.list_blocking_urls(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)

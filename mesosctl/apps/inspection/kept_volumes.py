@@ -89,12 +89,8 @@ def describe_kept_volumes(earlier: Spec, restored: Spec) -> list[str]:
         return []
 
     earlier_sizes = defined_sizes(old)
-    is_labelled = KEPT_VOLUMES in new.labels
-    # The label lets mesosctl complete the user's file later. An older Marathon sets no label when it rolls back, so the
-    # user must then put the kept volume into the file.
-    reminder = "" if is_labelled else ", which has to stay in its file"
     return [
-        _describe_kept_volume(new, name, earlier_sizes.get(name, 0)) + reminder
+        _describe_kept_volume(new, name, earlier_sizes.get(name, 0))
         for name, size in defined_sizes(new).items()
         if size > earlier_sizes.get(name, 0)
     ]

@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import chain
 from typing import TypeVar
 
-from mesosctl.clients.log_reader import GAP, OLD_MARATHON, ROTATED_AWAY, LogText
+from mesosctl.clients.log_reader import GAP, ROTATED_AWAY, LogText
 from mesosctl.errors import UsageError
 from mesosctl.shared.log_pages import END_OF_TIME, MICROSECONDS, PRECISION, Mark, Period
 from mesosctl.shared.marathon_model.answers.task_output import without_chatter
@@ -95,7 +95,7 @@ class LogFormatter:
         yield LogText(text, mark)
 
     def _tell(self, note: str, log: str, mark: Mark) -> Iterator[LogText]:
-        text = note if note == OLD_MARATHON else f"{log}: {note}"
+        text = f"{log}: {note}"
         if note == ROTATED_AWAY:
             beginning = f"it now begins at {format_time(mark.latest)}; " if mark.earliest else ""
             text += f" ({beginning}a larger tasks.log_size keeps more)"

@@ -8,7 +8,7 @@ from mesosctl.apps.operations.events import Reached
 from mesosctl.apps.operations.plans import SpecChange
 from mesosctl.apps.operations.tracking import DeploymentTracker
 from mesosctl.clients import specs
-from mesosctl.clients.errors import Forbidden, NoSuchMethod, NotFound
+from mesosctl.clients.errors import NoSuchMethod, NotFound
 from mesosctl.support.text import list_some
 
 
@@ -28,8 +28,7 @@ def try_to_destroy_together(
             apps = [change.id for change in changes if not specs.is_pod(change.before)]
             pods = [change.id for change in changes if specs.is_pod(change.before)]
             deployment = marathon.destroy_many(apps=apps, pods=pods, force=force)
-    # Before 0.4, mesosctl's Marathon answers 403 for an unknown route, unless the user is an admin.
-    except (NotFound, NoSuchMethod, Forbidden):
+    except (NotFound, NoSuchMethod):
         return False
 
     tracker.follow(ids, deployment, f"destroy {list_some(groups or ids, 'in all')}", Reached.DESTROYED)

@@ -17,8 +17,8 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
+from mesosctl.apps.inspection.apache_marathon import derive_availability
 from mesosctl.apps.inspection.download_watch import DownloadWatch
-from mesosctl.apps.inspection.earlier_marathons import derive_availability
 from mesosctl.apps.inspection.judgement import discount_earlier_refusals
 from mesosctl.apps.inspection.waiting import POLL_SECONDS, DeploymentError, fetch_app_states
 from mesosctl.apps.operations import drain_plan
@@ -387,7 +387,7 @@ def _list_warnings(marathon: MarathonClient, id: str, code: WarningCode) -> list
 
 def _fetch_availability(marathon: MarathonClient, app: AppState) -> Sequence[InstanceAvailability]:
     reported = marathon.availability(app.id)
-    return derive_availability(marathon, app) if reported is None else reported
+    return derive_availability(app) if reported is None else reported
 
 
 def _list_closed_ports(instances: Sequence[InstanceAvailability]) -> list[Symptom]:

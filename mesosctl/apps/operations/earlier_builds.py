@@ -21,8 +21,7 @@ def list_earlier_builds(marathon: MarathonClient, spec: Spec) -> tuple[str, ...]
 def had_other_build(marathon: MarathonClient, earlier: Spec) -> bool:
     """Return whether this version of an app ran another image than the app does now."""
     overview = _fetch_overview(marathon, earlier)
-    # Marathon 0.8 reports only the earlier builds.
-    return overview is not None and get_configuration(earlier) in overview.differing_builds + overview.earlier_builds
+    return overview is not None and get_configuration(earlier) in overview.differing_builds
 
 
 def require_restored_build(marathon: MarathonClient, spec: Spec) -> None:

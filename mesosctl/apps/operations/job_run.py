@@ -23,7 +23,7 @@ from mesosctl.apps.inspection.job_output import OUTAGE_SECONDS, RunOutput, Write
 from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.apps.operations.base import MarathonOperation, MarathonPlan
 from mesosctl.clients import specs
-from mesosctl.clients.errors import Forbidden, InvalidDefinition, NotFound
+from mesosctl.clients.errors import Forbidden, NotFound
 from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.shared.marathon_model import App, parse_app
@@ -107,7 +107,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
         return JobRunPlan(
             id=job["id"],
             title=task.cmd or task.image or "",
-            temporary=self._add_time_limit(jobs, job),
+            temporary=self._add_time_limit(job),
             app=app.id if app else None,
             omitted_volumes=tuple(list_omitted_volumes(app)) if app else (),
             refusal=connection.find_docker_refusal([{"id": job["id"], "container": job["run"]}]),
@@ -125,16 +125,11 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             with suppress(MesosctlError):
                 jobs.destroy(plan.id, stop_runs=True)
 
-    def _add_time_limit(self, jobs: JobClient, job: Json) -> Json:
-        """Return a temporary job with a time limit that follows from `timeout`, if Marathon supports one."""
+    def _add_time_limit(self, job: Json) -> Json:
+        """Return a temporary job with a time limit that follows from `timeout`."""
         if self.timeout is None:
             return job
-        limited = job | {"run": job["run"] | {"timeoutSeconds": math.ceil(self.timeout) + _TIMEOUT_MARGIN_SECONDS}}
-        try:
-            jobs.preview_put(limited, exists=False)
-        except InvalidDefinition:  # The Marathon of mesosctl 0.7.0 and earlier does not know the field.
-            return job
-        return limited
+        return job | {"run": job["run"] | {"timeoutSeconds": math.ceil(self.timeout) + _TIMEOUT_MARGIN_SECONDS}}
 
     def _start_and_follow(self, jobs: JobClient, id: str, emit: Callable[[RunEvent], None]) -> RunStatus:
         output = RunOutput(jobs, id, self.write, lambda text: emit(RunRemark(id, text)))

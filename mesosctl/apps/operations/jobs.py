@@ -17,7 +17,6 @@ from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.diff import make_masked_diff
 from mesosctl.apps.operations import admission
 from mesosctl.apps.operations.base import MarathonOperation, MarathonPlan
-from mesosctl.clients.errors import InvalidDefinition
 from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import RefusedError
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus
@@ -74,8 +73,8 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         stored = {job.id: job for job in jobs.jobs("schedules")}
 
         verdict = admission.fetch_verdict(connection, Change(jobs=tuple(job.body for job in self.definitions)))
-        changes = () if verdict.refusals else self._compare_jobs(jobs, stored)
-        verdict = _downgrade_mistakes_of_unchanged_jobs(verdict, changes)
+        valid = () if verdict.refusals else self.definitions
+        changes = tuple(_compare_job(jobs, job, stored.get(job.id)) for job in valid)
 
         sources = {job.id: job.source for job in self.definitions}
         refusal = admission.make_refusal_error(verdict, self.accepted, sources, command=self.command)
@@ -101,22 +100,6 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
                 job = jobs.put(change.definition.body, exists=change.kind == "update")
                 emit(JobApplied(change=change, next_run_at=job.next_run_at))
         return plan.changes
-
-    def _compare_jobs(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
-        """Return the change for each definition, or raise one InvalidDefinition that lists all the invalid definitions.
-
-        Normally the verdict has already refused invalid definitions. But the Marathon that mesosctl shipped before
-        mesosctl 0.4 cannot compute a verdict, so its errors only appear here.
-        """
-        changes, problems = [], []
-        for definition in self.definitions:
-            try:
-                changes.append(_compare_job(jobs, definition, stored.get(definition.id)))
-            except InvalidDefinition as error:
-                problems.append(f"{definition.id}: {error.what}")
-        if problems:
-            raise InvalidDefinition("\n".join(problems), fix="nothing was changed")
-        return tuple(changes)
 
 
 @frozen(kw_only=True)
@@ -168,21 +151,6 @@ def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | No
     if before == after:
         return JobChange(definition=definition, kind="none")
     return JobChange(definition=definition, kind="update", diff=make_masked_diff(definition.id, before, after))
-
-
-def _downgrade_mistakes_of_unchanged_jobs(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
-    """Return the verdict with the mistakes in unchanged jobs turned into warnings.
-
-    A mistake in a job that is already stored should not stop the command. The current Marathon applies that rule
-    itself. For the Marathon of mesosctl before 0.4, the verdict is computed locally and treats every job as new, so the
-    rule is applied here.
-    """
-    unchanged = {change.id for change in changes if change.kind == "none"}
-    return msgspec.structs.replace(
-        verdict,
-        mistakes=tuple(mistake for mistake in verdict.mistakes if mistake.id not in unchanged),
-        warnings=(*verdict.warnings, *(mistake for mistake in verdict.mistakes if mistake.id in unchanged)),
-    )
 
 
 def extract_definition(job: JobStatus) -> Json:

@@ -35,7 +35,6 @@ from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
-from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.support.polling import retry
 from mesosctl.transport import TransportError
 
@@ -334,15 +333,7 @@ def may_have_taken_effect(error: MesosctlError) -> bool:
 
 
 def _is_rolled_back(present: Spec, rollback_definition: Spec) -> bool:
-    """Return whether the `present` definition already equals the definition that the rollback would send.
-
-    A rollback keeps any volumes that the release has added, and lists them in the label KEPT_VOLUMES. That label is
-    ignored here, because older versions of Marathon keep the volumes without setting the label.
-    """
-    present, rollback_definition = (
-        specs.without_labels(present, KEPT_VOLUMES),
-        specs.without_labels(rollback_definition, KEPT_VOLUMES),
-    )
+    """Return whether the `present` definition already equals the definition that the rollback would send."""
     return not list_differences(rollback_definition, present, replaces_definition=True)
 
 

@@ -130,7 +130,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         if not plan.pending:
             return tracker.conclude()
 
-        deployment = _send_rollback(connection.marathon, plan, tracker.make_check(change.after))
+        deployment = _send_rollback(connection.marathon, plan, tracker.make_check())
         has_instances = specs.instances_of(change.after) > 0
 
         try:

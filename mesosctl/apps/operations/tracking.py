@@ -37,7 +37,6 @@ from mesosctl.apps.operations.events import (
 )
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import Deployment
-from mesosctl.clients.specs import find_longest_grace
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, STABLE_SECONDS, StartupCheck, find_release_failure
@@ -109,8 +108,8 @@ class DeploymentTracker:
         """The latest state of each app in which Marathon had not rolled it back. It may show why the release failed."""
         self._new_ports: NewInstancePorts | None = None
 
-    def make_check(self, *definitions: Spec, rolls_back: bool = False, starts_new_code: bool = True) -> StartupCheck:
-        """Return the policy by which Marathon is to judge the release of these definitions."""
+    def make_check(self, *, rolls_back: bool = False, starts_new_code: bool = True) -> StartupCheck:
+        """Return the policy by which Marathon is to judge a release."""
         options = self.options
         rolls_back = rolls_back and options.wait
         # Instances that still run at the timeout count as stable. By then, the old instances must have been stopped.
@@ -119,7 +118,6 @@ class DeploymentTracker:
             stable_seconds=stable_seconds if starts_new_code else 0.0,
             rolls_back=rolls_back,
             patience_seconds=options.patience,
-            grace_seconds=find_longest_grace(*definitions),
             timeout_seconds=float(options.timeout) if rolls_back else 0.0,
             extends_timeout=rolls_back and isinstance(options.timeout, DefaultTimeout),
             allows_unserved=bool(self._apps_with_unserved_urls),

@@ -92,7 +92,7 @@ class TrashedData:
             entries=entries,
             hostnames={host.name: agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT)},
             resumed=resumed,
-            can_place=needs_placing and Residents(connection.marathon).can_add_on_host(),
+            can_place=needs_placing and Residents(connection.marathon).are_supported(),
         )
 
     def choose_agents(self) -> dict[str, list[str]]:

@@ -90,7 +90,7 @@ def format_open_upgrade(hosts: Sequence[HostStatus]) -> Iterator[str]:
 def format_upgrade_changes(
     cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions
 ) -> Iterator[str]:
-    """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.1.0 → 0.2.0`.
+    """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.12.0 → 0.13.0`.
 
     `plan` is the report of the upgrade's dry run, with a result for each file, link or archive on each host. `statuses`
     has the current status of each host, by host name. `packages` has the installed and the wanted versions of each

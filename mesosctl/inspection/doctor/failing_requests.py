@@ -33,7 +33,7 @@ def find_warnings(answers: Mapping[str, PrintedValues]) -> list[Problem]:
     """Return a warning for each failing app, about the longest period in which at least half of its requests failed."""
     periods_by_host = []
     for answer in answers.values():
-        with suppress(msgspec.DecodeError):  # the host has no ingress, or one of an earlier release
+        with suppress(msgspec.DecodeError):  # the host has no ingress
             periods_by_host.append(msgspec.json.decode(answer.first("requests"), type=list[_Period]))
 
     warnings: dict[str, Problem] = {}

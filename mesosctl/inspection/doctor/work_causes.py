@@ -164,11 +164,10 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
     """
     by_reason: dict[str, list[Diagnosis]] = {}
     for app in status.troubled_apps:
-        if app.cause == "held" and status.held_apps is not None:
+        if app.cause == "held":
             # "held" means that a mesosctl command keeps the app stopped. There is nothing to report here:
             # `find_held_apps_and_jobs` reports the apps that a restore holds, and other commands release their apps by
-            # themselves. The exception is an older Marathon, which does not list the held apps. `held_apps` is then
-            # None, and the app is reported below.
+            # themselves.
             continue
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
         is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS

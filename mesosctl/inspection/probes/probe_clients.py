@@ -33,10 +33,7 @@ class NameResult(StrEnum):
 
     PASSED = "passed"
     PASSED_WITHOUT_VIP = "passed-without-vip"
-    """The name resolved, and no VIP was tried.
-
-    Either the cluster has no VIPs, or the host was set up by a version of mesosctl before 0.4.
-    """
+    """The name resolved, and no VIP was tried, because the cluster has none."""
     NO_CONTAINER = "no-container"
     """Nothing was tested, because no container with a bridged network is running. This is not a failure."""
     NO_ROUTE = "no-route"
@@ -123,12 +120,9 @@ def build_urls_program() -> str:
     """Return the shell program of the URL probe, which prints JSON.
 
     The probe itself is part of mesosctl's ingress service, which is already installed on the host. The shell program
-    starts that service's executable with the option `--probe`. Before mesosctl 0.4, the executable does not know that
-    option, and exits with status 2. For that status only, the shell program prints the empty result `{}`.
+    starts that service's executable with the option `--probe`.
     """
-    return (
-        f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE_COMMAND)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
-    )
+    return f"timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE_COMMAND)} 2>/dev/null || true"
 
 
 def parse_url_results(host: str, printed: str) -> list[UrlProbe]:

@@ -22,9 +22,8 @@ from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
 from mesosctl.support.text import plural
-from mesosctl.tasks.mesos.package import find_runtime_version, parse_runtime_version
+from mesosctl.tasks.mesos.package import find_runtime_version
 
-_FIRST_HOLDING_VERSION = (0, 9)
 _CANNOT_HOLD = "this Marathon cannot keep an instance stopped after its volume is lost; nothing was changed"
 _START_EMPTY_ADVICE = "add --start-empty to let such instances start with empty volumes"
 
@@ -43,17 +42,16 @@ def require_holding_leader(context: ClusterReader, host: Host, plan: VolumePlan)
 
     if plan.losses:
         with context.apis() as apis:
-            can_hold = Residents(apis.marathon).can_hold_lost()
+            can_hold = Residents(apis.marathon).are_supported()
         if not can_hold:
             restore = format_restore_command(sorted(plan.lost_apps))
             raise RefusedError(_CANNOT_HOLD, fix=f"first run `{restore}`; or {_START_EMPTY_ADVICE}")
 
 
 def require_holding_servers(context: ClusterReader) -> None:
-    """Like `require_holding_leader`, but judge by the installed versions. Without a quorum, there is no leader."""
+    """Like `require_holding_leader`, but judge by what is installed. Without a quorum, there is no leader."""
     for host in context.cluster.with_role(Role.MARATHON):
-        version = find_runtime_version(context.cluster, context.facts[host.name])
-        if parse_runtime_version(version) < _FIRST_HOLDING_VERSION:
+        if not find_runtime_version(context.cluster, context.facts[host.name]):
             raise RefusedError(_CANNOT_HOLD, where=host.name, fix=f"{_START_EMPTY_ADVICE}, and restore them afterwards")
 
 

@@ -19,7 +19,7 @@ from contextlib import AbstractContextManager, closing, contextmanager, nullcont
 from dataclasses import dataclass
 
 from mesosctl.clients.trash import StoredVolume
-from mesosctl.clients.volumes import NotFoundOnAgent, Volume
+from mesosctl.clients.volumes import Volume
 from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
@@ -229,11 +229,7 @@ def _receive_through_agent(context: ClusterReader, volume: Volume) -> Iterator[s
     Otherwise the inbox is deleted.
     """
     with context.apis() as apis:
-        try:
-            inbox = apis.trash().open_inbox(volume)
-        except NotFoundOnAgent as error:
-            fix = "filling a volume needs the bundled agent of this release: mesosctl upgrade"
-            raise MesosctlError(error.what, where=volume.host, fix=fix) from None
+        inbox = apis.trash().open_inbox(volume)
 
     try:
         yield inbox.path

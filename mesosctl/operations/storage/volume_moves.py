@@ -92,8 +92,8 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.plan_without_move_support(workloads, hostnames, reason)
-        # `Capability.TRASH` shows that the cluster runs mesosctl's own Mesos and Marathon. If that Marathon lacks the
-        # API for moves, it is merely outdated. So ask for an upgrade instead of giving up the volumes.
+        # `Capability.TRASH` shows that the inventory asks for the bundled runtime, which can move volumes. So ask for
+        # the switch from Apache Marathon instead of giving up the volumes.
         if plan.losses and context.cluster.can(Capability.TRASH):
             raise _make_move_refusal(host, reason, "mesosctl upgrade") from None
         return plan

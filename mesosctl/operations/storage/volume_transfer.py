@@ -359,9 +359,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def _plan_existing(self, volume: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import that overwrites an existing volume."""
         set_aside_path = locate_previous_contents(context.cluster, volume)
-        # An old release of mesosctl's own Mesos cannot fill volumes. It has two symptoms: Marathon cannot list
-        # residents, and the agent does not report the volume's disk.
-        # Apache Mesos has the same symptoms, but must not be refused. Only Apache Mesos has a `set_aside_path`.
+        # The inventory may ask for the bundled runtime while the hosts still run Apache Mesos. There is then no
+        # `set_aside_path`, Marathon cannot list residents, and the agent does not report the volume's disk.
         if volume_users.marathon_error and not volume.disk and not set_aside_path:
             raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=volume_users.marathon_error.fix)
 

@@ -20,10 +20,7 @@ from mesosctl.runtime.task_fields import describe_unsupported_field, place_of
 
 
 def explain_unsupported_executor(executor: ExecutorInfo) -> str | None:
-    """Return why this agent cannot run an executor, or None if it can.
-
-    The master makes these checks too, but a master of an older mesosctl release lacks some of them.
-    """
+    """Return why this agent cannot run an executor, or None if it can. The master makes these checks too."""
     if not is_file_name(executor.executor_id.value):
         return f"'{executor.executor_id.value}' cannot be used as a directory name"
     return describe_unsupported_field(executor.container, place_of(executor.container), "container")

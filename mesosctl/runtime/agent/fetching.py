@@ -45,8 +45,6 @@ from mesosctl.shared.trees import delete_tree
 log = logging.getLogger(__name__)
 
 _STDERR_TAIL_BYTES = 2000
-_EARLIER_CACHE = "/tmp/mesos/fetch"
-"""The default cache directory up to mesosctl 0.5. Files that were left there are deleted when the agent starts."""
 Key = tuple[str, str]
 """Identifies a cached file by its Unix user and its URI. The user is "" for a task that runs as the agent's user."""
 
@@ -100,10 +98,8 @@ class Fetcher:
 
     def start(self) -> None:
         """Delete the files that the previous agent process has cached."""
-        # `agent_key` is a hash of the work directory, which keeps the caches of several agents on one host apart.
-        for cache in (self._directory, Path(_EARLIER_CACHE, agent_key(self._flags.work_dir))):
-            with suppress(OSError):
-                delete_tree(cache)
+        with suppress(OSError):
+            delete_tree(self._directory)
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics, by the names that Mesos uses."""

@@ -61,7 +61,7 @@ class Confirmer:
         self._is_failing = False
 
     def note_applied(self, notice: StopNotice | None, backends: Collection[ProxyBackend]) -> None:
-        """Note that this host now serves the routes that came with `notice`. An older Marathon sends no notice."""
+        """Note that this host now serves the routes that came with `notice`."""
         self._notice, self._backends = notice, backends
         self._changed.set()
 

@@ -318,7 +318,7 @@ class IngressController:
         self._findings.failing_requests = self._metrics.describe_failing_apps()
 
         # A revision is Marathon's version stamp on a route, and a report tells Marathon which revisions are served.
-        # There are no revisions if the routes were read from disk, or if Marathon is too old to accept reports.
+        # There are no revisions if the routes were read from disk.
         if plan.from_marathon.revisions is None:
             self._reporter.set_report(None)
         else:

@@ -59,7 +59,7 @@ class _RoutesAnswer(msgspec.Struct):
     routes: list[msgspec.Raw] | None = None
     """None if nothing has changed since the digest in the request."""
     revisions: dict[str, RouteRevision] | None = None
-    """The version of each route, by `route_key`. None if Marathon is from a mesosctl release before 0.4."""
+    """The version of each route, by `route_key`."""
     problems: dict[str, list[str]] = {}
     blank: bool = False
     """Whether Marathon has no state at all, as when its data in ZooKeeper have been lost."""
@@ -78,7 +78,7 @@ class MarathonRoutes(NamedTuple):
     revisions: dict[str, RouteRevision] | None = None
     """The version of each route, which the ingress reports back to Marathon once it has applied the route.
 
-    None unless the routes come from a Marathon that accepts such reports.
+    None if the routes come from disk.
     """
     local_tasks: LocalTasks = MappingProxyType({})
     """The loopback addresses at which each task on this host might listen, by task id.
@@ -91,7 +91,7 @@ class MarathonRoutes(NamedTuple):
     awaits_listener: bool = False
     """Whether a task on this host has yet to open its port."""
     notice: StopNotice | None = None
-    """The tasks that wait to be stopped. None if the routes come from disk, or from a Marathon before 0.8."""
+    """The tasks that wait to be stopped. None if the routes come from disk."""
 
 
 class RouteFeed(MarathonFollower):

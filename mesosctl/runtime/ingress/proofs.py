@@ -197,9 +197,9 @@ async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | N
         status = (await _send_probe(served, port, name, ProbeDepth.TASK)).status
     except OSError as error:
         return ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: {_describe_error(error)}")
-    # Whatever a task answers to a probe, HAProxy replaces the status, with 204 up to mesosctl 0.8. Any other status
-    # therefore comes from HAProxy itself, and means that no task has answered.
-    if status in (PROBE_STATUS, 204):
+    # Whatever a task answers to a probe, HAProxy replaces the status. Any other status therefore comes from HAProxy
+    # itself, and means that no task has answered.
+    if status == PROBE_STATUS:
         return None
     return ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: status {status}")
 

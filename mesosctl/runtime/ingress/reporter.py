@@ -35,7 +35,7 @@ class IngressReporter:
         self._failure = ""
 
     def set_report(self, report: IngressReport | None) -> None:
-        """Replace the report to send. None means that nothing is sent, because an older Marathon accepts no reports."""
+        """Replace the report to send. None means that nothing is sent."""
         if report != self._report:
             self._report = report
             self._changed.set()

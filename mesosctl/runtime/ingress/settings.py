@@ -42,11 +42,7 @@ class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
 
 
 class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
-    """The content of `policy.json`, which lies next to the settings file.
-
-    These keys are newer than the settings file. During an upgrade of mesosctl, the old ingress may still be running,
-    and would refuse a settings file with unknown keys. So the new keys have a file of their own.
-    """
+    """The content of `policy.json`, which lies next to the settings file."""
 
     trusted_proxies: tuple[str, ...] = ()
     """The networks whose `X-Forwarded-` headers are trusted."""
@@ -126,10 +122,7 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
 
 
 class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
-    """The content of `identity.json`, which lies next to the settings file and describes this ingress host.
-
-    Like `policy.json`, it is a separate file so that an older ingress can still read the settings file.
-    """
+    """The content of `identity.json`, which lies next to the settings file and describes this ingress host."""
 
     name: str
     address: str

@@ -39,8 +39,7 @@ _NICKNAMES = {
 def normalize_schedule(schedule: JobSchedule) -> JobSchedule:
     """Return the schedule in the form that is stored.
 
-    A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`. Marathon must still be able to
-    read the stored schedule after mesosctl is downgraded, and older releases accept neither nicknames nor `Z`.
+    A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`.
     """
     line = _NICKNAMES.get(schedule.cron.strip().lower(), schedule.cron)
     return replace(schedule, cron=line, timezone="UTC" if schedule.timezone == "Z" else schedule.timezone)

@@ -123,7 +123,7 @@ async def _forward_request(
 
         async with answer:
             if delegates and answer.status == 401:
-                causes = "it is not connected, runs an older release, or its clock is wrong"
+                causes = "it is not connected, or its clock is wrong"
                 raise Refusal(502, f"{hostname} does not accept logins from the master: {causes}")
 
             response_headers = {

@@ -27,7 +27,7 @@ PARENTS_FIRST_VARIABLE = "MESOSCTL_STOP_PARENTS_FIRST"
 CONTINUE_SIGNAL = Signals.SIGCONT
 """What a pod's executor sends such a container to have the agent call `OrderedStop.terminate_rest`.
 
-Only the executor knows the grace period. An earlier agent passes this signal on, which does the processes no harm.
+Only the executor knows the grace period.
 """
 _SHELLS = (b"sh", b"ash", b"bash", b"dash", b"ksh", b"zsh")
 _POLL_SECONDS = 0.1

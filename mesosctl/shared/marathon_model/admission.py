@@ -79,10 +79,7 @@ class Setup(msgspec.Struct, frozen=True):
     """Whether Marathon can store secrets, which requires `--secret_keys`."""
     limits: ServerLimits = ServerLimits()
     restores_apps: bool = False
-    """Whether Marathon supports restoring apps from a backup, which was added in mesosctl 0.6.
-
-    A restore needs a Marathon that reads the label `MESOSCTL_NEVER_ROOT` and can rename instances.
-    """
+    """Only clients of mesosctl 0.12.0 read this. Without it, they refuse parts of a restore."""
 
 
 class UnknownField(NamedTuple):

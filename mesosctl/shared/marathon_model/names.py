@@ -104,7 +104,6 @@ class NamesAnswer(msgspec.Struct):
     marathon: tuple[str, PortNumber] | None
     """The host and the port of the leading Marathon."""
     notice: StopNotice | None = None
-    """None if Marathon is older than 0.8."""
 
 
 class VipLabel(NamedTuple):

@@ -1,7 +1,7 @@
-"""Checks a change to apps, pods, groups and jobs on the client, for Marathon servers that offer no dry run.
+"""Checks a change to apps, pods and groups on the client, if Marathon offers the user no dry run.
 
-Since mesosctl 0.4, mesosctl's own Marathon has the endpoint `POST /v2/verdict` for dry runs. Earlier releases and the
-original Marathon lack that endpoint. This module computes the same kind of answer, a `Verdict`.
+mesosctl's own Marathon has the endpoint `POST /v2/verdict` for dry runs, but not for a user who may only read. Apache
+Marathon lacks that endpoint. This module computes the same kind of answer, a `Verdict`.
 
 Without the server, the preview cannot take the user's rights, secrets or running deployments into account.
 """
@@ -29,7 +29,6 @@ from mesosctl.shared.marathon_model.group import (
     put_all,
 )
 from mesosctl.shared.marathon_model.group_parser import parse_pod
-from mesosctl.shared.marathon_model.job_admission import admit_job
 from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
 from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.service_ports import keep_service_ports
@@ -70,13 +69,6 @@ def preview_change(
             refused_id = edits[0].id if len(edits) == 1 else ""
             review.refuse(ValidationError(*violations), refused_id)
         current = edited
-
-    # The stored jobs are not known here, so each job is compared with None, as if it were new.
-    for raw in change.jobs:
-        try:
-            review.compare_job(None, admit_job(raw, setup or _LENIENT))
-        except ModelError as error:
-            review.refuse(error, str(raw.get("id", "")), raw)
 
     if setup is None:
         review.refusals.clear()

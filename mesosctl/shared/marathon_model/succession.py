@@ -109,27 +109,6 @@ def pair_routes(old: RunSpec, new: RunSpec) -> Iterator[tuple[IngressRoute, Ingr
         yield from ((route, successor) for successor in new_routes if successor.index in heirs[route.index])
 
 
-def forwards_alike(old: App, new: App) -> bool:
-    """Return whether the routes of `new` bring requests to each routed port of `old` in the form that it expects."""
-    reached = {
-        route.index
-        for route, successor in pair_routes(old, new)
-        if (route.index, route.protocol) == (successor.index, successor.protocol)
-        and (route.strip_prefix == successor.strip_prefix or _strip_paths(route) == _strip_paths(successor))
-    }
-    return len(reached) == len(list_routes(old))
-
-
-def _strip_paths(route: IngressRoute) -> set[tuple[str, str]]:
-    """Return what the tasks receive under each of the route's paths. Compare the results to see if that changes.
-
-    Each entry has the path without the stripped prefix. So `/x` stripped of `/x` equals `/y` stripped of `/y`. A path
-    that does not begin with the prefix comes with that prefix, because requests below the path may still lose it.
-    """
-    prefix, paths = route.strip_prefix or "", route.paths or ("/",)
-    return {(path.removeprefix(prefix).strip("/"), "" if path.startswith(prefix) else prefix) for path in paths}
-
-
 def find_own_routing(old: App, new: App) -> Routing | None:
     """Return the routing that the instances of `old` need, or None if the routes of `new` suit them too."""
     if (old.labels, old.ports, old.healthChecks) == (new.labels, new.ports, new.healthChecks):

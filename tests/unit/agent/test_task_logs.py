@@ -18,9 +18,8 @@ from mesosctl.apps.inspection.log_selection import ROUGH_TIME, UNKNOWN_TIME, Log
 from mesosctl.apps.inspection.log_stream import LogStream
 from mesosctl.apps.inspection.logs import LogSource
 from mesosctl.clients import log_reader
-from mesosctl.clients.errors import InvalidDefinition
 from mesosctl.clients.log_files import FilePiece
-from mesosctl.clients.log_reader import GAP, LONG_LINE, OLD_MARATHON, ROTATED_AWAY, LogReader, LogText, list_lines
+from mesosctl.clients.log_reader import GAP, LONG_LINE, ROTATED_AWAY, LogReader, LogText, list_lines
 from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.runtime import log_index
@@ -286,17 +285,6 @@ def test_an_endless_line_is_not_held_in_memory(task, monkeypatch):
     assert "".join(list_lines(items)) == "x" * 50_000
     assert max(map(len, list_lines(items))) < 8000
     assert set(list_notes(items)) == {LONG_LINE}
-
-
-def test_an_older_marathon_is_mentioned_if_its_file_has_too_few_lines(task):
-    def read_file(name, *place):
-        if name != "stdout":
-            raise InvalidDefinition("must be one of stdout, stderr")
-        return Task.read_file(task, name, *place)
-
-    task.has_pages, task.read_file = False, read_file
-    task.write(5)
-    assert [list_notes(task.read(count)) for count in (4, 6)] == [[], [OLD_MARATHON]]
 
 
 def test_a_containers_burst_of_lines_gets_two_marks(task, capfd, monkeypatch):

@@ -14,18 +14,19 @@ Json = dict[str, Any]
 
 
 class Stored:
-    """A Marathon of release 0.1 with these apps, or with these versions of one app, the oldest first."""
+    """A Marathon without a dry run, with these apps, or with these versions of one app, the oldest first."""
 
     url = "http://marathon"
 
     def __init__(self, *apps: Json, events: dict[int, str] | None = None, info: Json | None = None) -> None:
         self._apps = apps
         self._events = events or {}
-        self._info = {"buildref": "mesosctl"} if info is None else info
-        self.verdict = self.routes = self.names = lambda _: None
+        self._info = {"setup": {"network_name": "default", "apache_mesos": True}} if info is None else info
+        self.verdict = lambda _: None
+        self.is_attached = lambda _: False
         self.deployments = self.pods = list
 
-    def cached_info(self) -> InfoAnswer:
+    def info(self) -> InfoAnswer:
         return msgspec.convert(self._info, InfoAnswer)
 
     def group(self, id: str) -> Json:

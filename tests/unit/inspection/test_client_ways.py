@@ -66,12 +66,11 @@ def test_the_host_s_own_lookups_are_suspected_if_only_command_tasks_lack_names(c
     assert advice in cause.fix
 
 
-def test_status_has_every_finding_with_its_code_and_that_of_an_earlier_release():
+def test_status_has_every_finding_with_its_code():
     report = {"apps": 0, "vips": 0, "problems": [], "trouble": "a"}
     findings = [{"code": "container-vips", "message": "a"}, {"code": "marathon", "message": "b"}]
     current = component.parse_status(printed("names", json.dumps(report | {"findings": findings})))
     assert [finding.code for finding in current.findings] == ["container-vips", "marathon"]
-    assert component.parse_status(printed("names", json.dumps(report))).trouble_code == "unspecified"
 
 
 @pytest.mark.parametrize(

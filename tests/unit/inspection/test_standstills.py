@@ -62,11 +62,6 @@ def test_the_hold_of_a_running_backup_is_only_listed():
     assert ([app.cause for app in status.troubled_apps], status.green, causes(status)) == (["held"], True, [])
 
 
-def test_with_an_earlier_marathon_only_doctor_reports_a_hold():
-    status = status_from({"diagnoses": answer_with_a_held_database(None)["diagnoses"]})
-    assert (status.green, causes(status)) == (True, [("held", ("/db",))])
-
-
 @pytest.mark.parametrize(
     ("schedule", "is_blocked"),
     [

@@ -33,10 +33,6 @@ def make_fields(ports="web", index=0, **labels):
     }
 
 
-def make_stripped_fields(path):
-    return make_fields(VHOST="a", PATH=path, HTTP_BACKEND_PROXYPASS_PATH=path)
-
-
 def make_app(fields):
     return parse_app({"id": "/web", "cmd": "x", **fields})
 
@@ -84,15 +80,6 @@ def test_an_election_does_not_undo_the_switch():
         site.run(0.5)
 
 
-def upgrade_during_release(old, new):
-    """Return the leader that takes over a hanging release from a Marathon that stores no routed version."""
-    site = start_site({"v2": REFUSED, "v3": REFUSED}, **old)
-    with patch.object(RouteSwitch, "review"):
-        site.release(cmd="v2", **new)
-        site.run(5)
-    return elect(site)
-
-
 def elect(site):
     successor = site.fail_over()
     successor.marathon.note_ingress()
@@ -100,55 +87,14 @@ def elect(site):
     return successor
 
 
-@pytest.mark.parametrize(
-    ("old", "new", "url"),
-    [
-        (make_fields(VHOST="a"), make_fields(VHOST="b"), "http://b/"),
-        (make_fields(VHOST="a", PATH="/x", AUTH=AUTH), make_fields(VHOST="a", PATH="/y", AUTH=AUTH), "http://a/y"),
-        (make_fields(VHOST="a"), make_fields("web admin", VHOST="b"), "http://b/"),
-        (make_fields(VHOST="a"), make_stripped_fields("/y"), "http://a/y"),
-        (make_stripped_fields("/x"), make_stripped_fields("/y"), "http://a/y"),
-    ],
-)
-def test_an_upgrade_keeps_the_urls_that_the_earlier_marathon_served(old, new, url):
-    site = upgrade_during_release(old, new)
-    for leader in (site, elect(site)):
-        assert (list_served(leader), leader.diagnosis.has_mixed_routes) == ({url: "v1"}, False)
+def test_a_release_without_a_stored_routed_version_keeps_the_old_routes():
+    site = start_site({"v2": REFUSED}, **make_fields(VHOST="a", AUTH=AUTH))
+    with patch.object(RouteSwitch, "review"):
+        site.release(cmd="v2", **make_fields(VHOST="b"))
+        site.run(5)
 
-
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [
-        (make_fields(VHOST="a", AUTH=AUTH), make_fields(VHOST="b")),
-        (make_fields(VHOST="a"), make_fields(VHOST="b", GROUP="external")),
-        (make_fields(VHOST="a"), make_fields("admin web", 1, VHOST="a")),
-        (make_fields(VHOST="a"), make_fields(VHOST="b", HTTP_BACKEND_PROXYPASS_PATH="/x")),
-        (make_fields(VHOST="a", HTTP_BACKEND_PROXYPASS_PATH="/x"), make_fields(VHOST="b")),
-        (make_fields(VHOST="a"), make_fields(VHOST="b", BACKEND_PROTOCOL="h2")),
-    ],
-)
-def test_an_upgrade_undoes_routes_that_expose_or_miss_the_old_instances(old, new):
-    site = upgrade_during_release(old, new)
+    site = elect(site)
     assert (list_served(site), site.diagnosis.has_mixed_routes) == ({"http://a/": "v1"}, True)
-
-
-@pytest.mark.parametrize("name", ["b", "c"])
-def test_inherited_urls_last_through_the_next_release(name):
-    site = upgrade_during_release(make_fields(VHOST="a"), make_fields(VHOST="b"))
-    site.release(cmd="v3", **make_fields(VHOST=name))
-    site.run(5)
-    assert list_served(site) == {"http://b/": "v1"}
-
-    site.answers["v3"] = OPEN
-    site.run(30)
-    assert (list_served(site), site.diagnosis.has_mixed_routes) == ({f"http://{name}/": "v3"}, False)
-
-
-def test_cancelling_an_inherited_release_restores_the_old_urls():
-    site = upgrade_during_release(make_fields(VHOST="a"), make_fields(VHOST="b"))
-    site.marathon.cancel(*site.marathon.list_deployment_ids("/web"))
-    site.run(5)
-    assert (site.commands, list_served(site)) == (["v1"], {"http://a/": "v1"})
 
 
 def test_an_election_does_not_cause_the_switch():

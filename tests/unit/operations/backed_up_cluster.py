@@ -84,7 +84,7 @@ class BackedUpCluster(MovingCluster):
         users = volume_users.VolumeUsers.ask(self.context, measure_holdings(self.context))
         plan = refill.plan_refill(app, app.definition, users, is_new=False, **options)
         data = SavedData(archive.volumes, sealed.Streams(FILE, PASSPHRASE, len(archive.volumes)), "")
-        refill.Refill(self.context, plan, data, renames=True).run()
+        refill.Refill(self.context, plan, data).run()
 
     def read_volume(self, context, volume, is_live):
         yield json.dumps(self.rows[volume.id]).encode()

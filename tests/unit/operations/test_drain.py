@@ -350,17 +350,3 @@ def test_a_resumed_drain_waits_for_a_new_probe_of_a_closed_port(tmp_path, monkey
     with nullcontext() if succeeds else pytest.raises(MesosctlError, match="it refuses connections"):
         drain._replace_tasks(client, AGENT, *moves(app("h1")))
     assert len(client.availability.call_args_list) == (36 if succeeds else 75)
-
-
-def test_a_drain_fails_early_if_an_earlier_marathon_only_warns_of_the_closed_port(tmp_path, monkeypatch):
-    moving = app("h1 h2")
-    for task in moving["tasks"]:
-        task["startedAt"] = "2020-01-01T00:00:00.000Z"
-    client = marathon(moving)
-    client.availability = lambda id: None
-    client.overview = lambda id: Mock(warnings=[AppWarning(code="port-unopened", message="it has not opened the port")])
-    monkeypatch.setattr("mesosctl.apps.operations.drain.monotonic", count().__next__)
-    monkeypatch.setattr("mesosctl.apps.operations.drain.POLL_SECONDS", 0)
-
-    with pytest.raises(MesosctlError, match="is not served: it has not opened the port"):
-        Drain(None, client, cluster(tmp_path), H3, timeout=60)._replace_tasks(client, AGENT, *moves(app("h1")))

@@ -144,7 +144,6 @@ class Shop(BackedUpCluster):
 
         connection = MagicMock(marathon=self.marathon)
         self.marathon.group = lambda id: {}
-        self.marathon.cached_info = lambda: SimpleNamespace(setup={"restores_apps": True})
         for name, value in {
             "recovery.apps.operation.ClusterConnection.open_through_ssh": lambda cluster: connection,
             "recovery.apps.operation.list_group_members": list_apps,

@@ -99,7 +99,6 @@ def test_data_go_to_their_own_instance_then_to_its_namesake_then_to_any():
     users = users_of(resident("a", hostname="db-0"), resident("b", hostname="db-1"), resident("c", hostname="db-2"))
     plan = refill.plan_refill(app, DB, users, is_new=False)
     assert targets(plan) == {"a": "a", "x": "b", "w": "c", "y": None}
-    assert plan.needs_renaming
 
 
 def test_a_running_instance_gets_the_data_before_a_suspended_one():
@@ -145,17 +144,6 @@ def test_giving_up_the_volume_of_a_lost_host_must_be_accepted():
     assert refusals(plan) == ["lost-volumes"]
 
 
-def test_with_an_earlier_marathon_an_app_whose_host_is_lost_must_be_suspended_first():
-    def plan(**state):
-        users = replace(users_of(resident("a", **state)), holdings=())
-        return refill.plan_refill(saved_app(saved("a")), DB, users, is_new=False, can_start_over=False)
-
-    with pytest.raises(RefusedError, match="mesosctl app scale /db 0"):
-        plan()
-    suspended = plan(suspended=True, stopped=True)
-    assert (targets(suspended), suspended.stranded) == ({"a": None}, suspended.lost)
-
-
 def test_an_app_counts_as_unfinished_only_until_it_has_run():
     waiting, never_run = (
         comeback.make_comeback(dict(DB), (), is_never_root=True).suspended_definition,
@@ -175,12 +163,6 @@ def test_replaced_data_are_kept_or_their_loss_must_be_accepted(room, place, expe
     assert refusals(RestoreAppsPlan(previous=[previous])) == expected
 
 
-def test_an_earlier_marathon_does_not_make_an_app_root_unasked():
-    returning = comeback.make_comeback(dict(DB), (), is_never_root=True)
-    plan = RestoreAppsPlan(apps=[AppPlan(saved=saved_app(), definition=DB, comeback=returning)])
-    assert (refusals(plan), refusals(replace(plan, is_marathon_current=False))) == ([], ["gained-rights"])
-
-
 @pytest.mark.parametrize(("is_sent", "released"), [(False, ["a"]), (True, [])])
 def test_after_a_failure_an_app_resumes_only_if_no_volume_may_have_changed(tmp_path, monkeypatch, is_sent, released):
     def fail(context, volume, chunks, **options):
@@ -197,5 +179,5 @@ def test_after_a_failure_an_app_resumes_only_if_no_volume_may_have_changed(tmp_p
     plan = refill.plan_refill(app, DB, users_of(resident("a")), is_new=False)
 
     with pytest.raises(MesosctlError, match="full"):
-        refill.Refill(MagicMock(**{"cluster.state_dir": tmp_path}), plan, data, renames=True).run()
+        refill.Refill(MagicMock(**{"cluster.state_dir": tmp_path}), plan, data).run()
     assert [call.args[0] for call in client.release.call_args_list] == released

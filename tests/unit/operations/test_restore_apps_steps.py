@@ -132,9 +132,6 @@ class FakeCluster:
     def list_lost(self):
         return self.losses
 
-    def can_start_over(self):
-        return True
-
     def add(self, app, reason, seconds):
         assert seconds is None, "a hold that expires would start the instance with half of its data"
         id = f"new{len(self.instances)}"
@@ -354,19 +351,6 @@ def test_a_definition_that_marathon_would_reject_is_refused_before_any_change(cl
     with pytest.raises(RefusedError) as raised:
         cluster.plan()
     assert advice in raised.value.fix
-
-
-def test_what_an_old_marathon_cannot_restore_needs_consent(cluster):
-    plan = cluster.plan()
-    app = replace(plan.apps[0], comeback=replace(plan.apps[0].comeback, is_never_root=True))
-    plan = replace(plan, apps=[app], is_marathon_current=False)
-    assert cluster.list_refusals(plan) == [("gained-rights", True), ("lost-features", True)]
-
-
-@pytest.mark.parametrize(("hostname", "needs_renaming"), [("db-0", False), ("db-1", True)])
-def test_a_single_instance_is_renamed_unless_it_gets_its_name_anyway(cluster, hostname, needs_renaming):
-    cluster.saved = replace(cluster.saved, instances=[replace(cluster.saved.instances[0], hostname=hostname)])
-    assert cluster.plan().apps[0].refill.needs_renaming == needs_renaming
 
 
 def test_replacing_data_that_the_trash_could_not_keep_needs_consent(cluster):

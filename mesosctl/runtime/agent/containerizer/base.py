@@ -197,10 +197,7 @@ class Isolator:
         """Take over a container that was prepared before the agent restarted."""
 
     def hand_over(self) -> None:
-        """Prepare the running containers for a restart of the agent. This is called when the agent exits.
-
-        The next agent process may belong to an older release of mesosctl, after a downgrade.
-        """
+        """Prepare the running containers for a restart of the agent. This is called when the agent exits."""
 
     def find_orphans(self, container_ids: set[str]) -> set[str]:
         """Return the ids of leftover containers, which were prepared before the agent restarted and have no executor.

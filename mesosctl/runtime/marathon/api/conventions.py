@@ -12,11 +12,13 @@ from __future__ import annotations
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
+from mesosctl import __version__
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.http.routing import route_path
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.events import PATH as EVENTS
 from mesosctl.runtime.marathon.api.logging import PATH as LOGGING
+from mesosctl.shared.marathon_model.answers.origin import RELEASE_HEADER
 
 MAX_BODY_BYTES = 16 * 2**20
 """The largest request body that is accepted. It is about the size of a group with ten thousand apps."""
@@ -44,6 +46,15 @@ async def require_json(request: web.Request, handler: Handler) -> web.StreamResp
         if not _accepts_our_formats(request):
             raise ApiError(406, "Not Acceptable")
     return await handler(request)
+
+
+@web.middleware
+async def add_release_header(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Tell the client this Marathon's release, which saves it a request before each change."""
+    response = await handler(request)
+    if not response.prepared:
+        response.headers[RELEASE_HEADER] = __version__
+    return response
 
 
 def prefers_plain_text(request: web.Request) -> bool:

@@ -102,7 +102,7 @@ class ResidentRoutes:
         """Respond with all resident instances, and with flags that tell clients which features this Marathon has."""
         residents = self._context.marathon.residents
         instances = tuple(map(residents.describe, residents.all()))
-        views = ResidentList(instances, adds_on_host=True, starts_over=True, holds_lost=True)
+        views = ResidentList(instances)
         # Clients delete data based on this list. So wait until the listed state is stored. Otherwise Marathon could
         # fail, and the next leader could load an older state that still needs the data.
         await self._context.writer.flush()
@@ -128,7 +128,6 @@ class ResidentRoutes:
     async def hold(self, request: web.Request) -> web.Response:
         """Stop the instance and keep it stopped, for `seconds` if given. Repeating the request renews the hold."""
         call, instance = await _read_body(request, _HoldCall), self._get_instance(request)
-        # This is not a field of the body, because earlier releases refuse unknown fields.
         source = request.query.get("source", "")[:255]
         self._context.marathon.residents.hold(
             instance, Hold(call.reason, call.seconds, source=source), call.incarnation

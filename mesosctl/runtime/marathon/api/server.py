@@ -19,7 +19,13 @@ from mesosctl.runtime.marathon.api.authentication import make_authentication_mid
 from mesosctl.runtime.marathon.api.balancers import ConfirmationRoutes
 from mesosctl.runtime.marathon.api.compatibility import warn_of_unknown_fields
 from mesosctl.runtime.marathon.api.context import LIMITS_KEY, Context
-from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, CorsPolicy, forbid_caching, require_json
+from mesosctl.runtime.marathon.api.conventions import (
+    MAX_BODY_BYTES,
+    CorsPolicy,
+    add_release_header,
+    forbid_caching,
+    require_json,
+)
 from mesosctl.runtime.marathon.api.deployments import DeploymentRoutes
 from mesosctl.runtime.marathon.api.diagnoses import Diagnoses
 from mesosctl.runtime.marathon.api.errors import ApiError, convert_errors_to_json
@@ -86,7 +92,14 @@ def create_application(context: Context, proxy: Proxy) -> web.Application:
         convert_errors_to_json,
         cross_site_check.middleware(),
     ]
-    after_authentication = [limit_length(MAX_BODY_BYTES), require_json, proxy.middleware(), authorize, redact_answers]
+    after_authentication = [
+        limit_length(MAX_BODY_BYTES),
+        require_json,
+        proxy.middleware(),
+        authorize,
+        add_release_header,
+        redact_answers,
+    ]
     middlewares = [
         *before_authentication,
         _make_concurrency_limit(flags),

@@ -33,6 +33,7 @@ from mesosctl.runtime.stored_data import UnknownFormatError
 from mesosctl.shared.host_and_port import strip_port
 from mesosctl.shared.marathon_model import ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
+from mesosctl.shared.marathon_model.answers.origin import BUILDREF
 from mesosctl.shared.marathon_model.app_parser import AppForm
 from mesosctl.shared.marathon_model.group import walk
 
@@ -125,7 +126,7 @@ class System:
             {
                 "name": NAME,
                 "version": VERSION,
-                "buildref": "mesosctl",
+                "buildref": BUILDREF,
                 "elected": context.leadership.ready,
                 "leader": context.leadership.leader,
                 "frameworkId": framework_id,

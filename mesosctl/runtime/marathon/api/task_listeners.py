@@ -23,7 +23,7 @@ async def fetch_task_listeners(
 ) -> ListenerList:
     """Return the task's listeners. `authorization` is the value of the user's `Authorization` header.
 
-    The result says "unknown" if the master or the agent cannot be reached, refuses, or is too old to have the route.
+    The result says "unknown" if the master or the agent cannot be reached, refuses, or is Apache Mesos.
     """
     executor_ids = [("executor_id", id) for id in list_possible_executor_ids(place)]
     url = master.url.with_path("/page/agents") / place.agent_id / "monitor/listeners"

@@ -311,9 +311,8 @@ class Marathon:
             with self._launcher.faults.contain_errors(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
                 self.residents.resume_hold(instance)
-        for app in self._apps.values():
-            with self._launcher.faults.contain_errors(app.id, "take over its routes"):
-                self._switch.take_over(app, self.instances(app.id))
+        for app_id in self._apps:
+            self._switch.take_over(app_id)
         self._review_routes(self._apps)
         self._handovers.take_over()
         for deployment in snapshot.deployments:
@@ -807,7 +806,7 @@ class Marathon:
         return history
 
     def _inherit_check(self, deployment: Deployment) -> Deployment:
-        """Give a deployment that continues a release a startup check, which protects it under Marathon 0.8.0 too."""
+        """Give a deployment that continues a release a startup check, so that `_override_deployments` spares it."""
         for app_id in () if deployment.startup_check else deployment.affected:
             if release := self.release_records.get(app_id).open_release:
                 return _replace(deployment, startup_check=StartupCheck(release.policy.stable_seconds))

@@ -2,8 +2,7 @@
 
 A release belongs to the app and not to a deployment, so it survives requests that override its deployment.
 
-The record is part of the app's history, which is written with each change anyway. Marathon 0.8.0 drops the record when
-it writes that history, so a change that it makes cannot leave an outdated record behind.
+The record is part of the app's history, which is written with each change anyway.
 """
 
 from __future__ import annotations

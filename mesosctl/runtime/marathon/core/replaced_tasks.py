@@ -4,8 +4,7 @@ Such a task no longer counts as an instance of its app and gets no requests. It 
 The record only shows users that the app may have more copies than Marathon counts. The record is dropped when the
 master reports that the task has ended, or a day after the task's agent was lost.
 
-A record is stored as an `Instance` with the condition UnreachableInactive and the goal Decommissioned. This form makes
-it safe to downgrade mesosctl: an older release takes the record for an instance that is being removed, and deletes it.
+A record is stored as an `Instance` with the condition UnreachableInactive and the goal Decommissioned.
 A record is never entered into `Instances`, the table of live instances.
 """
 

@@ -160,11 +160,7 @@ class Resizer:
         return self.needs_larger_reservation(instance) and self._resizes[instance.id].operation is not None
 
     def is_unfinished(self, instance: Instance) -> bool:
-        """Return whether the instance's reservation or volumes still have to grow before its next start.
-
-        mesosctl warns about such instances before a downgrade. The Marathon of an older release cannot resize
-        reservations, and so could not start them.
-        """
+        """Return whether the instance's reservation or volumes still have to grow before its next start."""
         sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
         defined = defined_sizes(self._definition(instance)) if sizes else {}
         return self.needs_larger_reservation(instance) or any(

@@ -22,8 +22,7 @@ from mesosctl.runtime.marathon.core.release_records import ReleaseRecords
 from mesosctl.runtime.marathon.core.structs import Goal, Instance
 from mesosctl.shared.marathon_model import App, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.ports import Availability
-from mesosctl.shared.marathon_model.consequences import describe_lifted_restrictions
-from mesosctl.shared.marathon_model.succession import Routing, find_own_routing, forwards_alike
+from mesosctl.shared.marathon_model.succession import Routing, find_own_routing
 
 LINGER_SECONDS = 8.0
 """How long the old instances stay after a switch.
@@ -48,29 +47,14 @@ class RouteSwitch:
     """A cache of `find_own_routing`, by app id and the two configurations."""
     lingering: dict[str, Timer] = field(default_factory=dict)
     """The apps whose routes may have switched within the last `LINGER_SECONDS`."""
-    _inherited: dict[tuple[str, str], App] = field(default_factory=dict)
-    """The later version whose routes Marathon 0.10.0 gave to old instances, by app id and their configuration."""
 
-    def take_over(self, app: App, instances: Sequence[Instance]) -> None:
-        """Keep the routes that Marathon 0.10.0 has switched at the start of a release. Call this before `review`.
-
-        Clients may already use the new names and paths, so a return to the old ones would cost their requests. Routes
-        that have broken or exposed the old instances are still undone.
-        """
-        if self.records.get(app.id).routed:
-            self._begin_lingering(app.id)  # the previous leader may have switched just before its end
-            return
-        for configuration, old in {config_version(one.app): one.app for one in instances}.items():
-            if not (isinstance(old, App) and find_own_routing(old, app)):
-                continue
-            if forwards_alike(old, app) and not any(describe_lifted_restrictions(old, app)):
-                self._inherited[app.id, configuration] = app
+    def take_over(self, app_id: str) -> None:
+        """Keep the old instances for a while, because the previous leader may have switched just before its end."""
+        if self.records.get(app_id).routed:
+            self._begin_lingering(app_id)
 
     def review(self, app_id: str, app: RunSpec | None, instances: Sequence[Instance]) -> None:
         """Choose the app's routed version. Call this after each change of its definition or its instances."""
-        if app:  # a version that is restored gets its own routes back
-            self._inherited.pop((app_id, config_version(app)), None)
-
         routed = self._choose_version(app, instances) if isinstance(app, App) else None
         if isinstance(app, App) and isinstance(routed, App) and self._find_routing(routed, app):
             self.held[app_id] = routed
@@ -109,7 +93,7 @@ class RouteSwitch:
         chosen = None if present and self._has_enough(app, groups, present) else self._choose_fallback(groups, present)
         if chosen != present:
             self._begin_lingering(app.id)
-        return max((self._get_route_source(instance.app) for instance in groups[chosen]), key=config_version)
+        return max((instance.app for instance in groups[chosen]), key=config_version)
 
     def _has_enough(self, app: App, groups: _Groups, present: Routing) -> bool:
         """Return whether enough new instances are available to take over from those with the routing `present`."""
@@ -137,12 +121,7 @@ class RouteSwitch:
         is_sufficient = state is Availability.UNKNOWN or (state.is_working and None in (present, best))
         return present if is_sufficient or state is states[best] or not states[best].is_working else best
 
-    def _get_route_source(self, version: RunSpec) -> RunSpec:
-        """Return the definition that has the routes for the instances of a version."""
-        return self._inherited.get((version.id, config_version(version)), version)
-
     def _find_routing(self, version: RunSpec, app: App) -> Routing | None:
-        version = self._get_route_source(version)
         key = own, newest = config_version(version), config_version(app)
         if own == newest or not isinstance(version, App):
             return None

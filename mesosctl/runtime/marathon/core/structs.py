@@ -201,7 +201,7 @@ class Hold(msgspec.Struct, frozen=True):
     host: str = ""
     """If the instance has no volumes yet: the host where they must be created, or "" for any host.
 
-    A `LOST_VOLUME_HOLD` has the lost host here until a restore begins, so that Marathon 0.8 creates no volumes either.
+    A `LOST_VOLUME_HOLD` has the lost host here until a restore begins.
     """
     source: str = ""
     """Describes the backup from which the volumes are being filled, for whoever has to finish the restore."""

@@ -13,7 +13,6 @@ from mesosctl.runtime.master.records import NOTHING, Framework, RegisteredAgent,
 from mesosctl.runtime.master.validation.checks import validate_check, validate_health_check
 from mesosctl.runtime.master.validation.frameworks import validate_id
 from mesosctl.runtime.protocol.basics import Secret
-from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment
 from mesosctl.runtime.protocol.resources import Image, Resource, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
@@ -129,8 +128,7 @@ def _validate_common_fields(task: TaskInfo, framework: Framework, agent: Registe
         lambda: _validate_resources(task.resources, "Task", "task"),
         lambda: _add_prefix("Task's `CommandInfo` is invalid: ", _validate_command(task.command)),
         lambda: _add_prefix("Task's `ContainerInfo` is invalid: ", _validate_container(task.container)),
-        lambda: _validate_limits(task, agent),
-        lambda: _validate_agent_supports_secrets(task, agent),
+        lambda: _validate_limits(task),
     )
 
     for check in checks:
@@ -268,32 +266,10 @@ def _validate_container(container: ContainerInfo | None) -> str | None:
     return None
 
 
-def _supports_limits(agent: RegisteredAgent) -> bool:
-    return any(capability.type is AgentInfo.Capability.Type.TASK_RESOURCE_LIMITS for capability in agent.capabilities)
-
-
-def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> str | None:
-    """Reject a task with secret environment variables if the agent is too old to support them.
-
-    Such an agent would start the task without the variables. Agents have no capability that announces support for
-    secrets. So the capability for resource limits stands in for it: an agent that lacks this capability counts as too
-    old.
-    """
-    if _supports_limits(agent):
-        return None
-    for command in (task.command, task.executor.command if task.executor else None):
-        for variable in command.environment.variables if command and command.environment else ():
-            if variable.secret:
-                return f"Agent is not capable of passing on the secret variable '{variable.name}': upgrade it"
-    return None
-
-
-def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> str | None:
+def _validate_limits(task: TaskInfo) -> str | None:
     """Validate a task's resource limits, which let the task use more CPUs and memory than it has requested."""
     if not task.limits:
         return None
-    if not _supports_limits(agent):
-        return "Agent is not capable of handling task resource limits"
     if task.limits.keys() - {"cpus", "mem"}:
         return "Only cpus and mem may be included in a task's resource limits"
 

@@ -118,10 +118,7 @@ class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     Examples are `exit status 1` and `out of memory (mem: 32)`. For other causes, it is the agent's message.
     """
     in_a_row: int = 0
-    """The highest number of consecutive crashes of one instance.
-
-    It is 0 if Marathon is too old to count them.
-    """
+    """The highest number of consecutive crashes of one instance."""
     current: bool = True
     """Whether instances of the present configuration crash, and not only old instances."""
     reason: str = ""
@@ -192,7 +189,7 @@ class DeploymentProgress(msgspec.Struct, frozen=True, kw_only=True, rename="came
     message: str = ""
     """The instance counts and the reason, as text for users."""
     cancel_version: str = ""
-    """The version that `app cancel` restores, with `cancel_instances`. Empty for a new app, and up to Marathon 0.9."""
+    """The version that `app cancel` restores, with `cancel_instances`. Empty for a new app."""
     cancel_instances: int = 0
 
 
@@ -324,20 +321,17 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     unhealthy: UnhealthyInstances | None = None
     deploying: DeploymentProgress | None = None
     symptoms: tuple[Symptom, ...] | None = None
-    """This is None if Marathon is older than 0.4. The client must then detect the symptoms itself."""
+    """None if they have not been measured. An empty tuple is sent, or a client of 0.12.0 would guess the symptoms."""
     urls: tuple[AppUrl, ...] = ()
-    """The app's URLs. If the cluster has no ingress, only the URLs that the app's labels ask for are listed.
-
-    It is empty if Marathon is older than 0.4.
-    """
+    """The app's URLs. If the cluster has no ingress, only the URLs that the app's labels ask for are listed."""
     absent_hosts: tuple[str, ...] = msgspec.field(name="absentHosts", default=())
     """Agents that have not reconnected since a new master was elected. The state of their tasks may be out of date."""
     replaced: tuple[ReplacedTask, ...] = ()
-    """Unreachable tasks that no longer count towards the app's instances. It is empty if Marathon is older than 0.7."""
+    """Unreachable tasks that no longer count towards the app's instances."""
     downloads: tuple[DownloadProgress, ...] = ()
-    """The downloads in progress, the slowest first. It is empty up to Marathon 0.7."""
+    """The downloads in progress, the slowest first."""
     release: ReleaseStatus | None = None
-    """None after a change without a startup check, and up to Marathon 0.8."""
+    """None after a change without a startup check."""
     last_good: str = msgspec.field(name="lastGood", default="")
     """The last version whose instances became available, if one is known."""
     previous_good: str = msgspec.field(name="previousGood", default="")
@@ -345,9 +339,9 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     within_declared_time: bool = msgspec.field(name="withinDeclaredTime", default=False)
     """Whether a change waits for an instance that starts or stops within the time that its definition allows."""
     has_mixed_routes: bool = msgspec.field(name="hasMixedRoutes", default=False)
-    """Whether the instances need different routes, so that the ingress serves only some. False up to Marathon 0.10."""
+    """Whether the instances need different routes, so that the ingress serves only some."""
     awaits_urls: bool = msgspec.field(name="awaitsUrls", default=False)
-    """Whether another app still serves a URL that this one would get. False up to Marathon 0.11."""
+    """Whether another app still serves a URL that this one would get."""
 
     @property
     def is_only_awaiting_restore(self) -> bool:

@@ -79,7 +79,7 @@ class InstanceAvailability(msgspec.Struct, frozen=True, kw_only=True, rename="ca
 class PortList(msgspec.Struct, frozen=True):
     ports: tuple[AppPort, ...] = ()
     instances: tuple[InstanceAvailability, ...] | None = None
-    """The launched instances, for `?instances=true`. It is None up to Marathon 0.8."""
+    """The launched instances, for `?instances=true`."""
 
 
 class TaskListener(msgspec.Struct, frozen=True):
@@ -92,7 +92,7 @@ class TaskListener(msgspec.Struct, frozen=True):
 
 class ListenerList(msgspec.Struct, frozen=True):
     listeners: tuple[TaskListener, ...] | None = None
-    """None if the listeners are unknown, as with Apache Mesos and with agents older than 0.7."""
+    """None if the listeners are unknown, as with Apache Mesos."""
 
 
 def find_successor_port(old: AppPort, before: Sequence[AppPort], after: Sequence[AppPort]) -> AppPort | None:

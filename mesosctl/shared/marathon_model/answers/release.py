@@ -30,8 +30,7 @@ MAX_EXTENSION_SECONDS = 86400.0
 class StartupCheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     """The policy of a release: old instances stay until their replacements work, and Marathon judges the outcome.
 
-    A client adds it to a change as query parameters. Apache Marathon and releases up to 0.7.0 ignore all of them, and
-    0.8.0 knows only the first two.
+    A client adds it to a change as query parameters. Apache Marathon ignores them.
     """
 
     stable_seconds: float = STABLE_SECONDS
@@ -46,7 +45,7 @@ class StartupCheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     timeout_seconds: float = 0.0
     """How long the release may take while Marathon can launch the app, or 0 for no limit."""
     extends_timeout: bool = msgspec.field(name="extendTimeout", default=False)
-    """Whether the timeout pauses while the app is `Diagnosis.within_declared_time`. Marathon 0.9.0 ignores this."""
+    """Whether the timeout pauses while the app is `Diagnosis.within_declared_time`."""
     allows_unserved: bool = msgspec.field(name="allowUnserved", default=False)
     """Whether the user has accepted that the labels ask for a URL which the cluster cannot serve."""
 
@@ -71,8 +70,7 @@ def find_release_failure(
     `since` is the release's version, which is a timestamp. Crashes count only if the last crash happened at or after
     that time.
 
-    `grace` is the least time that a health check gets to pass. Clients pass the longest grace period in their files,
-    because up to 0.10.0 a symptom's `start_seconds` leaves out a grace period that equals the default.
+    `grace` is the least time that a health check gets to pass.
     """
     for symptom in symptoms:
         if symptom.kind == SymptomKind.CRASHES:

@@ -60,7 +60,7 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     stopped: bool
     """Whether the instance has no task."""
     unreachable: bool = False
-    """Whether the master has lost contact with the instance's task. Marathon before 0.7 does not report this."""
+    """Whether the master has lost contact with the instance's task."""
     suspended: bool = False
     """Whether the instance was stopped because its app was scaled down. It keeps its volumes."""
     ready: bool = False
@@ -90,7 +90,7 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     keeps_hostname: bool = False
     """Whether the instance's tasks have the same host name on every agent."""
     hostname: str = ""
-    """The host name that the tasks keep. It is "" before the first launch, and if Marathon is older than 0.6."""
+    """The host name that the tasks keep. It is "" before the first launch."""
 
     @property
     def awaits_restore(self) -> bool:
@@ -101,12 +101,10 @@ class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
     """The response of `/v2/volumes`."""
 
     instances: tuple[Resident, ...]
-    adds_on_host: bool = False
-    """Whether this Marathon lets a client choose the agent for a new instance. This is supported since 0.6."""
-    starts_over: bool = False
-    """Whether this Marathon has the route `start-over`, which gives an instance new volumes. It exists since 0.7."""
-    holds_lost: bool = False
-    """Whether the route `give-up` accepts `hold`. This is supported since 0.9."""
+    # Only clients of mesosctl 0.12.0 read these three. Without them, they refuse to place, replace or hold an instance.
+    adds_on_host: bool = True
+    starts_over: bool = True
+    holds_lost: bool = True
 
 
 class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):

@@ -32,7 +32,7 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     up_to_date: tuple[str, ...] = ()
     """The running apps and pods in which every task has the current value."""
     previous: PreviousValue | None = None
-    """None if the secret still has its first value, or if Marathon is older than 0.4."""
+    """None if the secret still has its first value."""
     rolled_back: bool = False
     """Whether the secret was rolled back to an earlier value, and has not been set since."""
     jobs: dict[str, str] = {}

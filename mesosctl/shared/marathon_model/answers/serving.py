@@ -49,7 +49,7 @@ class UrlReason(StrEnum):
     # unknown
     NO_INGRESS = "no-ingress"
     NO_REPORT = "no-report"
-    """The ingress host runs a mesosctl older than 0.4, or has not yet reported to the current leader of Marathon."""
+    """The ingress host has not yet reported to the current leader of Marathon."""
     STALE_REPORT = "stale-report"
     # pending
     CATCHING_UP = "catching-up"
@@ -185,7 +185,7 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The names that the host's certificates cover, including wildcards.
 
     Marathon's dry run uses this list to warn about new host names without a certificate. It is None if the host has no
-    HTTPS, runs a mesosctl older than 0.5, or orders certificates on demand.
+    HTTPS, or orders certificates on demand.
     """
     failed_orders: dict[_Text, _Text] = {}
     """Why the last certificate order at the ACME server has failed, by host name."""

@@ -3,7 +3,7 @@
 The request's body is a `Change`. Marathon processes the change as usual, with the caller's rights, but stops before
 storing anything. Marathon responds with status 200 and a `Verdict`, even if it would refuse the change.
 
-Only mesosctl's own Marathon has this endpoint, since mesosctl 0.4. Other Marathons respond with 404. The client then
+Only mesosctl's own Marathon has this endpoint. Apache Marathon responds with 404. The client then
 falls back on `marathon_model.preview`, which makes the checks that need no server.
 """
 

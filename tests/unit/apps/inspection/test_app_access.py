@@ -9,36 +9,31 @@ import pytest
 from mesosctl.apps.inspection.access import AppAccess, fetch_app_access
 from mesosctl.apps.operations.events import AppReport, Reached
 from mesosctl.cli.output.app_access import format_access, format_access_warnings
-from mesosctl.clients.answers import RouteAnswer, RoutesAnswer
 from mesosctl.inventory.load import read_bytes
 from mesosctl.security import certificates
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
-from tests.unit.apps.stored_apps import Stored
 
 
-def access_before_0_4(settings, folder, *hosts):
+def fetch_access(settings, folder, *hosts):
     roles = "h1: {roles: [zookeeper, master, marathon], zookeeper_id: 1}, h2: {roles: [agent, ingress]}"
     text = f"{{name: c, secure: true, hosts: {{{roles}}}, ingress: {settings}}}"
     cluster = read_bytes(text.encode(), folder / "inventory.yaml").cluster
-    routes = RoutesAnswer(routes=(RouteAnswer(port=10001, mode="http", groups=("external",), hosts=hosts),))
-    marathon = SimpleNamespace(url="", overview=lambda id: None, routes=lambda id: routes, request=Stored().request)
+    urls = tuple(AppUrl(url=f"https://{host}/", port_index=0, state="served", host_name=host) for host in hosts)
+    overview = SimpleNamespace(diagnosis=SimpleNamespace(urls=urls), names=(), vips=(), volumes=(), warnings=())
+    marathon = SimpleNamespace(overview=lambda id: overview)
     return cluster, fetch_app_access(marathon, cluster, "/web")
 
 
-def test_an_older_marathons_urls_are_unconfirmed_and_can_be_tried_without_dns(tmp_path):
+def test_a_url_with_a_certificate_of_the_cluster_can_be_tried_without_dns(tmp_path):
     settings = '{domains: ["*.example"], https_port: 8443}'
-    cluster, access = access_before_0_4(settings, tmp_path, "a.shop.example", "shop.example")
-    assert list(format_access(access)) == [
-        "URL: https://a.shop.example:8443/ (not confirmed)",
-        "URL: https://shop.example:8443/ (not confirmed)",
-        "URL: http://h2:10001 (not confirmed)",
-        f"try it without DNS: curl --cacert {cluster.state_dir}/ca.pem --connect-to ::h2:8443 https://shop.example:8443/",
-    ]
-    assert len(format_access_warnings(access)) == 1
+    cluster, access = fetch_access(settings, tmp_path, "a.shop.example", "shop.example")
+    assert access.curl_command == (
+        f"curl --cacert {cluster.state_dir}/ca.pem --connect-to ::h2:8443 https://shop.example/"
+    )
 
 
 def test_the_clusters_authority_is_not_offered_for_a_name_that_acme_certifies(tmp_path):
-    _, access = access_before_0_4("{domains: ['*.example.org'], acme: {accept_terms: true}}", tmp_path, "a.example.org")
+    _, access = fetch_access("{domains: ['*.example.org'], acme: {accept_terms: true}}", tmp_path, "a.example.org")
     assert not access.curl_command
 
 
@@ -63,5 +58,5 @@ def test_the_clusters_authority_is_not_offered_for_a_name_with_its_own_certifica
     issued = certificates.issue_certificate(certificates.create_ca("test", now), ("shop.example",), now)
     (tmp_path / "shop.pem").write_text("".join(issued.identity))
     settings = "{domains: ['*.example'], certificates: ['file:shop.pem']}"
-    _, access = access_before_0_4(settings, tmp_path, "shop.example", "other.example")
+    _, access = fetch_access(settings, tmp_path, "shop.example", "other.example")
     assert access.curl_command.endswith("https://other.example/")

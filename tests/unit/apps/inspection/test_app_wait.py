@@ -368,7 +368,7 @@ class TestVerdictOfMarathon:
         with pytest.raises(ReleaseFailed, match="/web keeps failing"):
             count_polls(recovering, released("failed", symptoms=(CRASHES,), **FAILURE), is_resumed=True)
 
-    def test_the_client_judges_once_an_earlier_marathon_leads(self) -> None:
+    def test_the_client_judges_once_marathon_has_no_record_of_the_release(self) -> None:
         assert count_polls(released("deploying"), app(task(), diagnosis=diagnosis(symptoms=[]))) == 11
         with pytest.raises(ReleaseFailed, match="/web keeps failing"):
             count_polls(released("deploying"), app(task(), diagnosis=diagnosis(symptoms=[CRASHES])))

@@ -11,24 +11,21 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
 from mesosctl.shared.marathon_model.answers.ports import AppPort, InstanceAvailability
 from tests.unit.apps.answers import BEGUN, LATER, diagnosis, state, task
 
-OPEN, CLOSED = {"state": "open"}, {"state": "closed"}
-CASES = {
-    "wrong number": ([OPEN | {"container_port": 80}], [CLOSED | {"container_port": 8080}], [0]),
-    "never open": ([CLOSED], [CLOSED], []),
-    "removed": ([OPEN, CLOSED], [CLOSED], []),
-    "reordered": ([OPEN | {"name": "a"}, CLOSED | {"name": "b"}], [CLOSED | {"name": "b"}, OPEN | {"name": "a"}], []),
-    "another removed": ([OPEN, OPEN | {"container_port": 80}], [CLOSED | {"container_port": 80}], [0]),
-    "new VIP": ([], [CLOSED, CLOSED | {"has_vip": True}], [1]),
-    "not yet tried": ([OPEN], [{"state": "pending"}], [0]),
-    "behind a firewall": ([OPEN], [{"state": "unknown", "has_vip": True}], []),
-}
+OPEN, CLOSED, VIP = {"state": "open"}, {"state": "closed"}, {"has_vip": True}
 
 
-@pytest.mark.parametrize(("before", "after", "awaited"), CASES.values(), ids=CASES)
-def test_a_release_waits_for_ports_that_were_open_or_have_a_vip(before, after, awaited):
-    answers = ([AppPort(index=index, **port) for index, port in enumerate(ports)] for ports in (before, after))
-    required = RequiredPorts(SimpleNamespace(ports=lambda id: next(answers)))
-    required.before.record(["/web"])
+@pytest.mark.parametrize(
+    ("ports", "awaited"),
+    [
+        pytest.param([CLOSED], [], id="no VIP"),
+        pytest.param([CLOSED, CLOSED | VIP, OPEN | VIP], [1], id="closed"),
+        pytest.param([{"state": "pending"} | VIP], [0], id="not yet tried"),
+        pytest.param([{"state": "unknown"} | VIP], [], id="behind a firewall"),
+    ],
+)
+def test_a_release_waits_for_ports_that_have_a_vip(ports, awaited):
+    answer = [AppPort(index=index, **port) for index, port in enumerate(ports)]
+    required = RequiredPorts(SimpleNamespace(ports=lambda id: answer))
     app = SimpleNamespace(id="/web", ready=True, release=None, addresses=("a1:31000",))
     assert [port.index for port in required.list_awaited_ports(app)] == awaited
 

@@ -45,7 +45,6 @@ from mesosctl.transport.http.client import HttpClient
 from tests.helpers.runtime.app_server import serving
 from tests.unit.apps.answers import (
     BEGUN,
-    EARLIER,
     LATER,
     Clock,
     answered,
@@ -150,18 +149,6 @@ def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Js
 
 
 class TestJudgement:
-    @pytest.mark.parametrize(
-        ("failing", "seconds"),
-        [
-            ({"crashes": 3, "instances": 1, "inARow": 3, "at": LATER}, 0),
-            ({"crashes": 5, "instances": 5, "inARow": 1, "at": LATER}, None),
-            ({"crashes": 9, "instances": 1, "inARow": 9, "at": EARLIER}, None),
-            ({"crashes": 6, "instances": 2, "at": LATER}, 0),
-        ],
-    )
-    def test_three_crashes_of_a_new_instance_are_a_loop(self, failing: Json, seconds: float | None) -> None:
-        assert seconds_until_failure(app(diagnosis=diagnosis("failing", failing=failing))) == seconds
-
     def test_crashes_are_counted_for_a_marathon_without_diagnoses(self) -> None:
         scenes = [app(lastTaskFailure=failed(LATER) | {"taskId": name}) for name in "aabbc"]
         assert (seconds_until_failure(*scenes[:-1]), seconds_until_failure(*scenes)) == (None, 4)
@@ -203,12 +190,12 @@ class TestJudgement:
             judgement.check(Snapshot(build_states([answered(scene)])))
 
 
-GPUS = {"buildref": "mesosctl", "marathon_config": {"features": ["gpu_resources"]}}
+GPUS = {"setup": {"features": ["gpu_resources"]}}
 APACHE = {"version": "1.11.24"}
 
 
-class TestOlderMarathons:
-    """They give no verdict, so the checks are made here."""
+class TestWithoutDryRun:
+    """Apache Marathon gives no verdict, and ours gives none to a reader, so the checks are made here."""
 
     @pytest.mark.parametrize(
         ("fields", "said"),
@@ -220,7 +207,6 @@ class TestOlderMarathons:
             ({"resourceLimits": {"mem": "1G"}}, '/resourceLimits/mem: is "1G", but must be a number'),
             ({"fetch": [{}]}, "/fetch(0)/uri: is missing"),
             ({"secrets": {"a": {"source": "b"}}}, "/secrets: secrets are turned off"),
-            ({"resourceLimits": {"mem": 999}}, "run mesosctl upgrade first"),
             ({"instances": -1}, "the definition is not valid:\n  /instances: must be at least 0"),
             ({"args": ["x"]}, "one of 'cmd' or 'args'"),
             ({"gpus": 1}, "gpu_resources"),

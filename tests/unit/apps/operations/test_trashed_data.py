@@ -62,7 +62,7 @@ def test_nothing_is_said_if_no_data_can_be_missed(data):
     assert data.choose_agents() == {}
 
 
-def test_an_earlier_marathon_needs_a_constraint_only_for_the_first_start():
+def test_apache_marathon_needs_a_constraint_only_for_the_first_start():
     entries = RESTORED, replace(RESTORED, host="a3")
     (mistake,) = trash(*entries, can_place=False).find_mistakes()
     assert '["hostname", "LIKE", "a1.example|a3.example"], and remove it' in mistake.fix

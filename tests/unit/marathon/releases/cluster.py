@@ -187,8 +187,6 @@ class Cluster:
         for _ in range(step.after):
             self._agents.advance()
         self._leader = (EarlierLeader if step.is_earlier else Leader)(self._store, self._agents, self._check_kill)
-        if step.is_earlier or not self._referee.is_judging:
-            self._traffic.note_earlier_routing()
         if not self._referee.is_judging:
             running = {one.task_id for id in APPS for one in self._marathon.instances(id) if one.is_running}
             self._referee.note_end_of_earlier_leader(running)

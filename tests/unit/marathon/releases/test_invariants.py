@@ -68,15 +68,6 @@ NAMED = {
     "an earlier leader interrupts a release that changes the prefix": Scenario(
         (Apply(CRASHES, routes=Routes(strips_prefix=True)), Elect(is_earlier=True), Wait(10)), routes=Routes(name=1)
     ),
-    "an inherited password lasts until the next version works": Scenario(
-        (
-            Apply(HANGS, routes=Routes(name=1, password=2)),
-            Elect(is_earlier=True),
-            Apply(WORKS, force=True, routes=Routes(index=1, name=1, network=2)),
-            Wait(4),
-        ),
-        routes=Routes(),
-    ),
     "a late crash changes the host name": Scenario(
         (Apply(CRASHES_LATE, stable=30, routes=Routes(name=1, password=1)),), routes=Routes()
     ),

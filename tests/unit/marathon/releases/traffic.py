@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.runtime.balancing.backends import select_upstreams
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
-from tests.unit.marathon.releases.agents import PREFIX, Agents, Routes, Task
+from tests.unit.marathon.releases.agents import PREFIX, Agents, Task
 from tests.unit.marathon.releases.referee import BrokenInvariant, Invariant, Referee
 
 PATH = f"{PREFIX}/cart"
@@ -18,8 +18,6 @@ class Traffic:
         self._backends: list[tuple[IngressRoute, list[Upstream]]] = []
         self._steady: set[str] = set()
         """The tasks that have served requests, and have done nothing wrong since."""
-        self._inherited: dict[tuple[str, str], set[Routes]] = {}
-        """The routes of later versions that an earlier Marathon gave to old instances, by app and their version."""
 
     def follow(self, marathon: Marathon) -> None:
         """Fetch the routes as an ingress does."""
@@ -57,13 +55,6 @@ class Traffic:
         self.follow(previous_leader)
         self._steady &= self._list_in_use()
 
-    def note_earlier_routing(self) -> None:
-        """Allow the present instances to keep the newest names and restrictions, as Marathon up to 0.10.0 set them."""
-        for id, app in self._referee.apps.items():
-            if newest := self._agents.routes.get((id, app.definition.cmd)):
-                for task in self._agents.list_tasks(id):
-                    self._inherited.setdefault((id, task.version), set()).add(newest)
-
     def forget_tasks(self) -> None:
         self._steady.clear()
 
@@ -71,9 +62,8 @@ class Traffic:
         return {upstream.task for _, upstreams in self._backends for upstream in upstreams}
 
     def _is_reached(self, task: Task, reached: dict[str, list[Task]]) -> bool:
-        """Return whether the task gets requests by its own host name, or by one that it has inherited."""
-        routes = (task.routes, *self._inherited.get((task.app, task.version), ()))
-        return any(task in reached[one.format_host(task.app)] for one in routes)
+        """Return whether the task gets requests by its own host name."""
+        return task in reached[task.routes.format_host(task.app)]
 
     def _request(self, host: str) -> list[Task]:
         """Return the tasks that a request for PATH may reach, after checking how it reaches them."""
@@ -96,8 +86,6 @@ class Traffic:
         if not self._referee.apps[task.app].definition.ports:
             newest = own
         demanded = (newest.auth or own.auth, newest.networks or own.networks)
-        inherited = self._inherited.get((task.app, task.version), ())
-        allowed = {demanded, *((newest.auth or one.auth, newest.networks or one.networks) for one in inherited)}
         keeps_restrictions = (route.auth or not own.auth) and (route.networks or not own.networks)
-        if (route.auth, route.networks) not in allowed or not keeps_restrictions:
+        if (route.auth, route.networks) != demanded or not keeps_restrictions:
             raise BrokenInvariant(Invariant.ACCESS, f"{task.app}: {task.version} is not served with {demanded}")

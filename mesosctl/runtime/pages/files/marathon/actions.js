@@ -1,7 +1,7 @@
 // Actions on apps, pods, tasks, groups and deployments, each with its confirmation.
 
 import { h, number } from "../ui.js";
-import { appPath, change, groupLink, linkTo, parent, podPath, read, withRollback } from "./api.js";
+import { appPath, change, groupLink, linkTo, parent, podPath, read, WITH_ROLLBACK } from "./api.js";
 import { ask, show } from "./dialog.js";
 import { definition } from "./definition.js";
 import { mark } from "./fields.js";
@@ -74,7 +74,7 @@ export function restart(app, spec) {
     title: `Restart ${id}?`,
     text: `Replaces ${number(instances)} ${instances === 1 ? "instance" : "instances"}, following the upgrade strategy.`,
     label: "Restart",
-    act: (force) => done(app, `Restarting ${id}.`, change("POST", `${appPath(id)}/restart`, { query: withRollback(spec), force })),
+    act: (force) => done(app, `Restarting ${id}.`, change("POST", `${appPath(id)}/restart`, { query: WITH_ROLLBACK, force })),
   });
 }
 
@@ -142,10 +142,10 @@ export async function applyVersion(app, { id, kind, spec }, other, words) {
     async act(force) {
       if (kind === "pod") {
         const { scaling } = await read(podPath(id));
-        await change("PUT", podPath(id), { body: { ...definition(other), scaling }, query: withRollback(other), force });
+        await change("PUT", podPath(id), { body: { ...definition(other), scaling }, query: WITH_ROLLBACK, force });
       } else {
         const { instances } = (await read(appPath(id))).app;
-        await change("PUT", appPath(id), { body: { ...definition(other), instances }, query: { partialUpdate: false, imageOf: other.version, ...withRollback(other) }, force });
+        await change("PUT", appPath(id), { body: { ...definition(other), instances }, query: { partialUpdate: false, imageOf: other.version, ...WITH_ROLLBACK }, force });
       }
       app.say(`Rolling ${id} back to ${words}.`);
       location.hash = linkTo({ id, kind });

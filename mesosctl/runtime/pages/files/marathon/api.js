@@ -50,13 +50,11 @@ export function change(method, path, { query = {}, body, force = false } = {}) {
   return ask(method, path, { ...query, ...(mayReplaceInstances && STARTUP_CHECK), ...(force && { force }) }, body);
 }
 
-/** The query that makes Marathon roll a change of the app or pod `spec` back if its new instances fail. */
-export function withRollback(spec) {
-  const checks = spec.containers?.map((container) => container.healthCheck) ?? spec.healthChecks ?? [];
-  const graceSeconds = Math.max(0, ...checks.map((check) => check?.gracePeriodSeconds ?? 0));
-  // A URL that the labels make unservable is no failure, because the review of the change has shown it.
-  return { rollback: true, graceSeconds, allowUnserved: true };
-}
+/**
+ * The query that makes Marathon roll a change back if its new instances fail.
+ * A URL that the labels make unservable is no failure, because the review of the change has shown it.
+ */
+export const WITH_ROLLBACK = { rollback: true, allowUnserved: true };
 
 export const appPath = (id) => `v2/apps${id}`;
 export const podPath = (id) => `v2/pods${id}`;

@@ -2,7 +2,7 @@
 // Nothing is sent before the user has seen Marathon's verdict.
 
 import { h, withCode } from "../ui.js";
-import { appPath, change, plain, podPath, read, Refused, to, withRollback } from "./api.js";
+import { appPath, change, plain, podPath, read, Refused, to, WITH_ROLLBACK } from "./api.js";
 import { show, STAY } from "./dialog.js";
 import { diff } from "./diff.js";
 import { listMistakes, place } from "./fields.js";
@@ -198,7 +198,7 @@ function editor(app, kind, shown, group, draft = null) {
 
     const id = shown?.id ?? `/${String(definition.id).replace(/^\/+|\/+$/g, "")}`;
     if (!(await reviewed(id))) return STAY;
-    if (shown) await change("PUT", kind.path(id), { body: definition, query: { ...kind.query, ...withRollback(definition) }, force });
+    if (shown) await change("PUT", kind.path(id), { body: definition, query: { ...kind.query, ...WITH_ROLLBACK }, force });
     else await change("POST", kind.list, { body: definition, force });
     app.say(shown ? `Deploying the new version of ${id}.` : `Deploying ${id}.`);
     if (shown) await app.again();

@@ -1,92 +1,28 @@
-"""Works out on the client what Apache Marathon and the Marathons of earlier mesosctl releases do not report.
-
-mesosctl's Marathon measures symptoms from version 0.4 on. From 0.9 on, it also stores the ports that a release
-requires, and says whether an instance is available. During an upgrade, any election may bring an earlier Marathon to
-the lead, so callers decide at each poll whether they need this module.
-"""
+"""Works out on the client what Apache Marathon does not report: an app's symptoms, and which instances work."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from mesosctl.apps.inspection.waiting import Snapshot, fetch_app_states
+from mesosctl.apps.inspection.waiting import Snapshot
 from mesosctl.clients.answers import Spec
-from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.specs import health_checks_of
 from mesosctl.clients.state import AppState, Instance, TaskFailure
-from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Symptom, SymptomKind, WaitsFor
-from mesosctl.shared.marathon_model.answers.ports import (
-    AppPort,
-    Availability,
-    InstanceAvailability,
-    PortState,
-    find_successor_port,
-)
-from mesosctl.shared.marathon_model.answers.status import WarningCode
-from mesosctl.support.polling import wait_until
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
+from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability
 
 _DEFAULT_INTERVAL, _DEFAULT_DELAY, _DEFAULT_GRACE = 60, 15, 300
 """Marathon's defaults, in seconds, for a health check's `intervalSeconds`, `delaySeconds` and `gracePeriodSeconds`."""
-_PROBE_SECONDS = 3.0
-"""How long to wait until Marathon has tested each port once. This is longer than the timeout of one test."""
-_LISTEN_SECONDS = 60.0
-"""How long Marathon 0.8 gives an instance to open its ports."""
 
 
-class PortsBeforeRelease:
-    """Remembers which ports were open before a release, because they must be open afterwards too."""
-
-    def __init__(self, marathon: MarathonClient) -> None:
-        self._marathon = marathon
-        self._ports: dict[str, Sequence[AppPort]] = {}
-
-    def record(self, ids: Collection[str]) -> None:
-        """Record the ports of these apps and pods. Call this before the release is sent."""
-
-        def is_pending(id: str) -> bool:
-            return id not in self._ports or any(port.state == PortState.PENDING for port in self._ports[id])
-
-        def poll_ports() -> bool:
-            for id in filter(is_pending, ids):
-                self._ports[id] = self._marathon.ports(id)
-            return not any(map(is_pending, ids))
-
-        wait_until(poll_ports, timeout=_PROBE_SECONDS, interval=0.05)
-
-    def select_successors(self, id: str, ports: Sequence[AppPort]) -> list[AppPort]:
-        """Return those of an app's present `ports` that take the place of a port that was open."""
-        before = self._ports.get(id, ())
-        successors = (find_successor_port(port, before, ports) for port in before if port.state == PortState.OPEN)
-        return list(filter(None, successors))
-
-
-def derive_availability(marathon: MarathonClient, app: AppState) -> list[InstanceAvailability]:
+def derive_availability(app: AppState) -> list[InstanceAvailability]:
     """Return whether each instance of an app that is being moved works."""
-    # Only the diagnosis tells whether the startup check is still running.
-    if app.deployments:
-        app = fetch_app_states(marathon, [app.id]).get(app.id, app)
-    symptoms = app.diagnosis.symptoms or () if app.diagnosis else ()
-    closed_port = next((symptom for symptom in symptoms if symptom.kind == SymptomKind.PORT), None)
-    working = {instance.task for instance in app.active if instance.ready} - set(app.starting)
-
-    # If the move's deployment was overridden, Marathon 0.8 only warns, and does not identify the instance.
-    overview = marathon.overview(app.id)
-    for warning in overview.warnings if overview else ():
-        if warning.code == WarningCode.PORT_UNOPENED:
-            working.clear()
-            closed_port = Symptom(
-                kind=SymptomKind.PORT,
-                reason=warning.message,
-                seconds=min((instance.uptime for instance in app.instances), default=0.0),
-                start_seconds=_LISTEN_SECONDS,
-            )
-
     return [
-        InstanceAvailability(id=instance.task, state=Availability.AVAILABLE)
-        if instance.task in working
-        else InstanceAvailability(id=instance.task, state=Availability.STARTING, symptom=closed_port)
+        InstanceAvailability(
+            id=instance.task, state=Availability.AVAILABLE if instance.ready else Availability.STARTING
+        )
         for instance in app.active
     ]
 
@@ -136,14 +72,9 @@ class SymptomObserver:
         """Yield a symptom with the number of crashes, if a task of the app has failed."""
         if not (failure := snapshot.find_failure(app)):
             return
-        if app.diagnosis:
-            crashes = app.crash_loop.in_a_row if app.crash_loop else 0
-        else:
-            # Without a diagnosis, Marathon reports only the latest failure. So count the distinct failures in the
-            # snapshots.
-            self._crashed[app.id].add((failure.task, failure.at))
-            crashes = len(self._crashed[app.id])
-        yield _make_crash_symptom(failure, crashes)
+        # Marathon reports only the latest failure. So count the distinct failures in the snapshots.
+        self._crashed[app.id].add((failure.task, failure.at))
+        yield _make_crash_symptom(failure, len(self._crashed[app.id]))
 
     def _observe_health(self, app: AppState) -> Iterator[Symptom]:
         """Yield a symptom for each new, running instance that has not passed its health checks."""
@@ -153,13 +84,9 @@ class SymptomObserver:
 
         checks = health_checks_of(self._definitions.get(app.id, {}))
         for instance in filter(_is_new_and_not_healthy, app.instances):
-            is_diagnosed = app.status == AppStatus.UNHEALTHY and app.cause
-            default_reason = f"no health check has passed on {instance.host}"
-            if app.waits_for == WaitsFor.HEALTH_CHECK:
-                default_reason += f" ({app.progress})"
             yield Symptom(
                 kind=SymptomKind.HEALTH_CHECK,
-                reason=app.cause if is_diagnosed else default_reason,
+                reason=f"no health check has passed on {instance.host}",
                 seconds=self._track_duration("health", *instance.tasks),
                 start_seconds=max((_get_start_seconds(check, instance) for check in checks), default=0),
                 interval_seconds=max(
@@ -174,20 +101,13 @@ class SymptomObserver:
     def _observe_placement(self, snapshot: Snapshot, app: AppState, any_in_transition: bool) -> Iterator[Symptom]:
         """Yield a symptom if Marathon cannot place an instance of the app, and no instance is starting or stopping."""
         obstacle = snapshot.describe_obstacle(app)
-        cause = app.diagnosis.cause if app.diagnosis else ""
         if not obstacle or any_in_transition:
             return
-        # In these two cases, the app is held up by something other than a lack of room.
-        if app.status == AppStatus.UNHEALTHY or cause == "no-master":
-            return
 
-        fix = ""
-        if app.outdated and cause in ("resources", "ports", "no-offers"):
-            fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
         # `app.summary` is a text with the app's instance counts. It is part of the key, so that the duration starts
         # over whenever the deployment makes progress.
         seconds = self._track_duration("placement", app.summary, app.id)
-        yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle, seconds=seconds, fix=fix)
+        yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle, seconds=seconds)
 
 
 def _make_crash_symptom(last: TaskFailure, crashes: int) -> Symptom:
