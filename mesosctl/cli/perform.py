@@ -43,6 +43,9 @@ def perform_on_marathon(
             announce_cluster(connection)
 
         plan = operation.plan(connection)
+        if plan.pending:
+            connection.require_supported_marathon()
+
         # `plan.refusal` is an error if the operation is not allowed, and otherwise None. Show the plan before raising
         # that error.
         presenter.show_plan(plan, is_refused=plan.refusal is not None)

@@ -115,11 +115,12 @@ class MarathonClient:
 
         The result is "" if the release is too old to tell. Usually an earlier response has had it in a header.
         """
-        is_bundled = self._release or self.info().buildref == BUILDREF
-        if self._release or not is_bundled:
+        if self._release:
             return self._release
+        if self.info().buildref != BUILDREF:
+            return None
 
-        # Release 0.12.0 does not send the header, but its web UI knows the release.
+        # Releases up to 0.12.0 send no header, but their web UI has had the release since 0.7.0.
         try:
             script = self._send_request("GET", "/ui/page/version.js").body.decode(errors="replace")
         except (NotFound, Forbidden):

@@ -29,7 +29,8 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.preparation import prepare_cluster_for_run
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Block, Directory, File, FileReverted, Link, Resource, SettingLine
-from mesosctl.tasks.mesos.package import find_installed_runtime, find_runtime_version, parse_runtime_version
+from mesosctl.support.releases import parse_runtime_version
+from mesosctl.tasks.mesos.package import find_installed_runtime, find_runtime_version
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.sections.ingress import Ingress

@@ -18,6 +18,7 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inventory.find import find_inventory, find_marathon, refuse_misnamed_inventory
 from mesosctl.support.frozen import frozen
+from mesosctl.support.releases import OLDEST_RELEASE, is_too_old
 
 if TYPE_CHECKING:
     from mesosctl.apps.inspection.logs import TaskLogs
@@ -204,6 +205,22 @@ class ClusterConnection(ClusterApis):
         else:
             fix = "this command does not work with the cluster of `mesosctl dev`; for another, pass -i FILE"
         raise UsageError("an inventory is needed", fix=fix)
+
+    def require_supported_marathon(self) -> None:
+        """Raise RefusedError for a bundled Marathon before `OLDEST_RELEASE`, which may ignore parts of a change."""
+        release = self.marathon.find_release()
+        if release is None or (release and not is_too_old(release)):
+            return
+
+        fix = "upgrade the cluster first; `mesosctl upgrade` prints the steps"
+        if self.dev_cluster:
+            fix = "run `mesosctl dev stop`, and start `mesosctl dev` again"
+        raise RefusedError(
+            f"this Marathon is from {f'release {release}' if release else 'an earlier release'}, and this mesosctl "
+            f"changes only clusters of {OLDEST_RELEASE.version} or later; nothing was changed",
+            where=self.marathon.url,
+            fix=fix,
+        )
 
     def make_apis_factory(self) -> Callable[..., ClusterApis]:
         """Return a factory for `ClusterApis` with this connection's address, user and CA, for operations on hosts."""

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import functools
 import posixpath
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
@@ -103,12 +102,6 @@ def find_bundle(cluster: Cluster, host: Host, facts: Facts) -> Bundle | None:
 
 def find_installed_runtime(cluster: Cluster, facts: Facts) -> InstalledRuntime | None:
     return facts.runtimes.get(bundled_release(cluster))
-
-
-def parse_runtime_version(version: str) -> tuple[int, ...]:
-    """Return the three numbers that a version begins with, or () if it has another form."""
-    match = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
-    return tuple(map(int, match.groups())) if match else ()
 
 
 def find_runtime_version(cluster: Cluster, facts: Facts) -> str:

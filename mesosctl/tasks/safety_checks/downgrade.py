@@ -9,8 +9,9 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import MesosKind
 from mesosctl.problems import Problem
+from mesosctl.support.releases import parse_runtime_version
 from mesosctl.support.text import host_list
-from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime, parse_runtime_version
+from mesosctl.tasks.mesos.package import find_runtime_version, installs_own_runtime
 from mesosctl.tasks.mesos.tarball import APACHE
 
 

@@ -9,24 +9,15 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import MesosTarball
 from mesosctl.problems import Problem
+from mesosctl.support.releases import OLDEST_RELEASE, is_too_old, parse_runtime_version
 from mesosctl.support.text import host_list
 from mesosctl.tasks.mesos import tarball
-from mesosctl.tasks.mesos.package import find_installed_runtime, find_runtime_version, parse_runtime_version
-
-
-class Release(NamedTuple):
-    version: str
-    commit: str
-
-
-OLDEST_RELEASE = Release("0.12.0", "506f8c269")
-"""The oldest release that a running cluster upgrades from, and rolls back to. Raise it only to delete something."""
+from mesosctl.tasks.mesos.package import find_installed_runtime, find_runtime_version
 
 OLD_CLUSTER = "old-release"
 
@@ -39,7 +30,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         yield Problem(OLD_CLUSTER, (), what, _describe_steps(cluster))
 
     source = cluster.distribution
-    if isinstance(source, MesosTarball) and _is_too_old(version := tarball.read_bundled_version(cluster, source)):
+    if isinstance(source, MesosTarball) and is_too_old(version := tarball.read_bundled_version(cluster, source)):
         yield Problem(
             "old-tarball",
             (),
@@ -88,14 +79,9 @@ def _describe_old_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
 
 def _describe_old_versions(versions: Mapping[str, str]) -> str:
     """Return the oldest of the hosts' versions with the hosts that have it, or "" if none is too old."""
-    oldest = min(filter(_is_too_old, versions.values()), key=parse_runtime_version, default="")
+    oldest = min(filter(is_too_old, versions.values()), key=parse_runtime_version, default="")
     hosts = [name for name, version in versions.items() if version == oldest]
     return f"version {oldest} (on {host_list(hosts, 60)})" if oldest else ""
-
-
-def _is_too_old(version: str) -> bool:
-    """Return whether a version is before `OLDEST_RELEASE`. An unknown version is not."""
-    return () < parse_runtime_version(version) < parse_runtime_version(OLDEST_RELEASE.version)
 
 
 def _describe_steps(cluster: Cluster) -> str:

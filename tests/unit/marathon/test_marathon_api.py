@@ -10,6 +10,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
+from mesosctl import __version__
 from mesosctl.runtime.marathon import event_bus
 from mesosctl.runtime.marathon.api.selectors import parse_selector
 from mesosctl.shared.marathon_model import App, app_json, group_json
@@ -93,6 +94,7 @@ async def test_create(api: Api) -> None:
     assert made.status == 201
     assert made.headers["Location"] == "/v2/apps/a"
     assert made.headers["X-Marathon-Leader"] == "http://127.0.0.1:1"
+    assert made.headers["X-Mesosctl-Release"] == __version__
     deployment = made.headers["Marathon-Deployment-Id"]
     assert made.json["deployments"] == [{"id": deployment}]
     assert made.json["tasks"] == []

@@ -18,8 +18,9 @@ from mesosctl.facts.runtime import InstalledRuntime
 from mesosctl.operations.backup.volumes import BackUpWithVolumes
 from mesosctl.operations.base import Operation
 from mesosctl.problems.refusals import refuse
+from mesosctl.support.releases import OLDEST_RELEASE
 from mesosctl.tasks.mesos.package import CURRENT, HOME, MARATHON_RELEASE
-from mesosctl.tasks.safety_checks.oldest_release import OLDEST_RELEASE, find_refusals
+from mesosctl.tasks.safety_checks.oldest_release import find_refusals
 from tests.helpers.releases import COMMITS
 from tests.unit.operations.every_operation import (
     OPERATIONS,
