@@ -186,9 +186,6 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
             case "secret":
                 fix = "set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
                 yield _make_app_cause("secrets-off", "apps need secrets, which are turned off", hosts, apps, fix)
-            case "held":
-                fix = "wait for that command; if it was interrupted, run it again"
-                yield _make_app_cause("held", "an instance is held stopped", hosts, apps, fix)
             case "no-offers":
                 fix = "add an agent, or scale other apps down"
                 yield _make_app_cause("full", "all agents are full", hosts, apps, fix)

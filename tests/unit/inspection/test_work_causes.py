@@ -128,7 +128,7 @@ def test_agents_with_room_are_not_called_full_and_the_whitelist_is_named():
         (waits("volume", "a1"), "missing-volume"),
         (waits("unreachable", "old"), "cut-off"),
         (waits("secret"), "secrets-off"),
-        (waits("held"), "held"),
+        (waits("held"), None),
         (waits("no-offers"), "full"),
         (waits("a cause of a later release"), "apps-stuck"),
         (waits("refused", status="unserved"), "apps-stuck"),

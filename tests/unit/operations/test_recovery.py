@@ -479,7 +479,7 @@ def test_a_recovery_that_is_interrupted_at_any_step_is_finished_by_running_it_ag
     assert len(steps) > 8
 
 
-@pytest.mark.parametrize(("version", "code"), [("0.8.0", 4), ("0.9.0", 0), ("0.10.0", 0)])
+@pytest.mark.parametrize(("version", "code"), [pytest.param("", 4, id="Apache Marathon"), ("0.12.0", 0)])
 def test_instances_are_held_before_their_agents_are_marked_as_gone(mesosctl, survivors, monkeypatch, version, code):
     calls = []
     monkeypatch.setattr(recover_quorum.RecoverQuorum, "_may_lose_volumes", lambda *_: True)

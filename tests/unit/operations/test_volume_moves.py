@@ -363,12 +363,12 @@ def test_the_instance_of_a_lost_host_stays_stopped_until_it_is_started_empty(mes
     mesosctl("volume start-empty db -y", 4)
 
 
-@pytest.mark.parametrize(("fault", "code"), [("is old", 4), ("is down", 4), ("fails to hold", 1)])
+@pytest.mark.parametrize(("fault", "code"), [("is down", 4), ("fails to hold", 1)])
 def test_nothing_is_removed_unless_marathon_holds_the_instance(mesosctl, world, fault, code):
     def request(method, path, body=None):
         if fault == "is down" or method == "POST":
             raise MesosctlError("no answer")
-        return world.request(method, path, body) | {"holdsLost": fault != "is old"}
+        return world.request(method, path, body)
 
     lose_one_of_two_replicas(world)
     world.marathon.request = request

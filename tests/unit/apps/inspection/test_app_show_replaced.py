@@ -29,6 +29,8 @@ def answer(method: str, path: str, body: object) -> tuple[int, object]:
         return 200, {"app": APP}
     if path.startswith("/v2/overview"):
         return 200, {"diagnosis": APP["diagnosis"]}
+    if path.startswith("/v2/info"):
+        return 200, {}
     return 200, {"queue": []} if path.startswith("/v2/queue") else []
 
 
