@@ -79,7 +79,7 @@ def table(title, text, rows):
 
 
 def every_key() -> str:
-    """An inventory with `hosts` in which every key has its default."""
+    """An inventory with `hosts` in which every key has the value that its field declares."""
     lines = ["name: demo", "hosts:"]
     for name, values in HOSTS.items():
         keys = [key for key in HOST.keys.values() if name == "node1" or key.name in values]

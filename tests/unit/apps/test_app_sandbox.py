@@ -132,7 +132,7 @@ class TestEndpoints:
     def cluster(self, folder: Path, marathon: str, roles: str = "zookeeper, master, marathon") -> Any:
         path = folder / "inventory.yaml"
         path.write_text(
-            f"name: t\nhosts:\n  m1: {{address: 10.0.0.1, roles: [{roles}], zookeeper_id: 1}}\n"
+            f"name: t\nsecure: false\nhosts:\n  m1: {{address: 10.0.0.1, roles: [{roles}], zookeeper_id: 1}}\n"
             f"  m2: {{address: 'fd00::2', roles: [agent]}}\nmarathon: {marathon}\n"
         )
         return load_inventory(path)

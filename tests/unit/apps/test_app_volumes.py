@@ -78,7 +78,7 @@ def test_tasks_are_reported_with_their_app_or_pod(task_id: str, app: str) -> Non
 def test_an_agent_that_gives_no_report_is_not_taken_for_an_empty_one(tmp_path: Path) -> None:
     inventory = tmp_path / "inventory.yaml"
     inventory.write_text(
-        "name: c\nhosts:\n"
+        "name: c\nsecure: false\nhosts:\n"
         "  m1: {address: 10.0.0.1, roles: [zookeeper, master]}\n"
         "  a1: {address: 10.0.0.2, roles: [agent]}\n"
         "  a2: {address: 10.0.0.3, roles: [agent]}\n"

@@ -349,7 +349,7 @@ def test_a_host_gets_its_peers_the_proxy_and_both_authorities(tmp_path, monkeypa
     assert settings.authorities.count("BEGIN CERTIFICATE") == 2
     assert settings.own_certificates == (), "the cluster's certificate is only the fallback"
     bundled = requirements.add_required_packages(cluster, requirements.parse_system("debian:12", "x86_64"))
-    assert set(bundled.components["Names and ingress"]) == {"haproxy", "dehydrated"}
+    assert set(bundled.components["Names and ingress"]) == {"haproxy", "dehydrated", "unbound", "iproute2"}
 
 
 def test_only_ingress_hosts_get_the_acme_client(tmp_path):

@@ -219,5 +219,6 @@ def test_each_mistake_in_a_certificate_file_has_its_own_message(tmp_path, layout
 
 @pytest.mark.parametrize("system", ["debian:12", "rocky:9"])
 def test_a_bundle_contains_haproxy(system):
-    complete = requirements.add_required_packages(cluster_of("").cluster, requirements.parse_system(system, "x86_64"))
+    cluster = cluster_of("names: {enabled: false}").cluster
+    complete = requirements.add_required_packages(cluster, requirements.parse_system(system, "x86_64"))
     assert ("haproxy",) in complete.components.values()

@@ -243,12 +243,12 @@ def test_a_containers_own_settings_take_precedence(network, parameters, file, dn
 
 def inventory(more, roles="zookeeper, master, marathon"):
     hosts = f"{{m: {{roles: [{roles}], address: 10.0.0.1}}, a: {{roles: [agent]}}}}"
-    return read_bytes(f"{{name: c, hosts: {hosts}, {more}}}".encode(), Path("inventory.yaml"))
+    return read_bytes(f"{{name: c, secure: false, hosts: {hosts}, {more}}}".encode(), Path("inventory.yaml"))
 
 
-def test_agents_have_names_only_if_the_inventory_enables_them():
-    assert not inventory("").cluster.with_role(Role.NAMES)
-    assert [host.name for host in inventory("names: {enabled: true}").cluster.with_role(Role.NAMES)] == ["a"]
+def test_agents_have_names_unless_the_inventory_turns_them_off():
+    assert not inventory("names: {enabled: false}").cluster.with_role(Role.NAMES)
+    assert [host.name for host in inventory("").cluster.with_role(Role.NAMES)] == ["a"]
     assert inventory("", "zookeeper, master, names").errors
 
 

@@ -212,7 +212,7 @@ def test_documents_of_secure(document, writes):
 
 @pytest.mark.parametrize("switch", ["", "secure: true\n"])
 def test_secure_names_the_next_step(switch, cli, writes):
-    Path("inventory.yaml").write_text(INVENTORY + switch)
+    add_settings(switch)
     export = "Next: mesosctl state export FILE, to keep a copy of the new keys\n"
     assert ("will secure it instead" in cli("secure --rotate -n", 2).out) == (not switch)
     assert cli("secure -y").out.endswith(export)

@@ -12,7 +12,7 @@ from mesosctl.tasks.docker import engine
 
 
 def read_inventory(more):
-    text = f"name: c\nsecure: false\nhosts: {{h1: {{address: 192.0.2.1, roles: [zookeeper, master, agent]}}}}\n{more}"
+    text = f"name: c\nhosts: {{h1: {{address: 192.0.2.1, roles: [zookeeper, master, agent]}}}}\n{more}\nsecure: false"
     return read_bytes(text.encode(), Path("inventory.yaml"))
 
 

@@ -21,7 +21,7 @@ OURS = DockerFacts(path="/usr/bin/dockerd", running=True, live_restore=True, own
 
 
 def ids(more="", roles="zookeeper, master, agent", **facts):
-    text = f"name: c\nhosts: {{h1: {{address: 192.0.2.1, roles: [{roles}]}}}}\n{more}"
+    text = f"name: c\nsecure: false\nhosts: {{h1: {{address: 192.0.2.1, roles: [{roles}]}}}}\n{more}"
     cluster = read_bytes(text.encode(), Path("inventory.yaml")).cluster
     return [
         item.id for item in engine.resources(cluster, cluster.hosts[0], replace(make_typical_facts("debian"), **facts))
@@ -35,7 +35,7 @@ def test_a_reset_removes_the_setting_before_it_stops_the_engine():
 @pytest.mark.parametrize(
     "other",
     [
-        {"more": ""},
+        {"more": "docker: {live_restore: null}"},
         {"more": "docker: {live_restore: true}\ndistribution: preinstalled"},
         {"more": "docker: {live_restore: true}\nmesos: {agent: {containerizers: [mesos]}}"},
         {"more": "docker: {live_restore: true}", "roles": "zookeeper, master"},

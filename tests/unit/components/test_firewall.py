@@ -34,8 +34,7 @@ from tests.helpers.tiers import needs
 
 INVENTORY = """\
 name: c
-secure: true
-firewall: managed
+names: {enabled: false}
 hosts:
   m1: {address: 10.0.0.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   m2: {address: 10.0.0.2, roles: [zookeeper, master, marathon], zookeeper_id: 2}
@@ -76,7 +75,7 @@ def test_the_documented_table_has_every_port() -> None:
 
 
 def test_agents_are_admitted_to_each_others_tasks_without_a_probe_for_each_pair() -> None:
-    text = INVENTORY + "  a2: {address: 10.0.0.4, roles: [agent]}\nnames: {enabled: true}\n"
+    text = INVENTORY.replace("enabled: false", "enabled: true") + "  a2: {address: 10.0.0.4, roles: [agent]}\n"
     needed = missing(*FIREWALLD, "firewalld internal", "firewalld   sources: 10.0.0.0/24", host="a1", text=text)
     assert FirewallRule("runtime", "internal", "31000-32000", "10.0.0.4") in needed
 
@@ -84,9 +83,9 @@ def test_agents_are_admitted_to_each_others_tasks_without_a_probe_for_each_pair(
     assert {other.name for other, _ in ports.list_outgoing_connections(cluster, cluster.host("a2"))} == {"m1", "m2"}
 
 
-def test_init_manages_the_firewall_and_existing_inventories_do_not() -> None:
+def test_the_firewall_is_managed_unless_the_inventory_says_otherwise() -> None:
     assert cluster_of(generate_inventory("c", parse_given_hosts(["10.0.0.1"]))).firewall is FirewallMode.MANAGED
-    assert missing(*UFW, text=INVENTORY.replace("firewall: managed\n", "")) == []
+    assert missing(*UFW, text=INVENTORY + "firewall: unmanaged\n") == []
 
 
 def test_a_host_without_an_active_firewall_has_no_resources() -> None:
@@ -111,7 +110,7 @@ def test_internal_ports_are_opened_only_for_their_callers(active: tuple[str, ...
 
 
 def test_services_without_a_password_are_not_opened_for_everybody() -> None:
-    text = INVENTORY.replace("secure: true\n", "")
+    text = INVENTORY + "secure: false\n"
     assert rules.summarize_rules(missing(*UFW, host="a1", text=text)) == (
         "22, 5051 for 10.0.0.1, 10.0.0.2; 31000-32000 for everybody"
     )

@@ -19,6 +19,7 @@ from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.tasks.mesos import configuration, task_user
 from mesosctl.tasks.mesos.flags import agent_flags
+from tests.helpers.toolkit.without_defaults import with_settings
 from tests.unit.cli.command_line import INVENTORY
 
 USERS = TaskUsers("mesos-task", by_group=True)
@@ -36,7 +37,7 @@ def password(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def loaded(folder: Path, more: str):
-    return read_bytes((INVENTORY + more).encode(), folder / "inventory.yaml")
+    return read_bytes(with_settings(INVENTORY, more).encode(), folder / "inventory.yaml")
 
 
 def test_each_top_level_group_has_a_valid_account_of_its_own() -> None:

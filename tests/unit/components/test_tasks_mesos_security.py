@@ -26,6 +26,7 @@ from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 
 INVENTORY = """\
 name: demo
+secure: false
 hosts:
   m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   a1: {address: 192.0.2.2, roles: [agent]}

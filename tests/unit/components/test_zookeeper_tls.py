@@ -105,7 +105,7 @@ def test_only_the_bundled_marathon_uses_tls_with_apache_mesos(declare):
     assert clients(declare(APACHE)) == {"credentials.env"}
 
 
-@pytest.mark.parametrize("more", ["", WITHOUT, SECURE + "zookeeper: {settings: {sslQuorum: 'true'}}"])
+@pytest.mark.parametrize("more", ["secure: false", WITHOUT, SECURE + "zookeeper: {settings: {sslQuorum: 'true'}}"])
 def test_no_tls_unless_mesosctl_is_asked_for_it(declare, more):
     cluster = declare(more)
     assert not clients(cluster)

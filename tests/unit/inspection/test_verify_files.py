@@ -15,14 +15,15 @@ from mesosctl.resources.types import Packages, Service
 from mesosctl.verify.managed_files import FileComparison, compare_managed_files
 from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.helpers.toolkit.snapshots import set_up_once
+from tests.helpers.toolkit.without_defaults import with_defaults_off, with_settings
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 hosts:
   m1: {address: 10.0.0.1, roles: [zookeeper, master, marathon]}
   a1: {address: 10.0.0.4, roles: [agent]}
 proxy: {http: 'http://10.0.0.9:3128', username: anna, password: 'env:PROXY_PASSWORD'}
-"""
+""")
 GITPROXY = "file /usr/bin/gitproxy"
 DROP_IN = "file /etc/systemd/system/docker.service.d/http-proxy.conf"
 SAME = FileComparison()
@@ -140,7 +141,9 @@ def test_without_the_proxys_password_the_other_files_are_compared(installed, mon
 )
 def test_a_missing_secret_that_only_hosts_use_is_reported_as_not_checked(cli, installed, monkeypatch, setting):
     monkeypatch.delenv("ABSENT", raising=False)
-    Path("inventory.yaml").write_text(INVENTORY.replace("[agent]", "[agent, ingress, monitoring]") + setting)
+    Path("inventory.yaml").write_text(
+        with_settings(INVENTORY.replace("[agent]", "[agent, ingress, monitoring]"), setting)
+    )
 
     report = json.loads(cli("verify -k managed_files -o json").out)
 
@@ -150,7 +153,7 @@ def test_a_missing_secret_that_only_hosts_use_is_reported_as_not_checked(cli, in
 
 
 def test_without_the_clusters_secrets_nothing_is_compared(cli, hosts):
-    Path("inventory.yaml").write_text(INVENTORY + "secure: true\n")
+    Path("inventory.yaml").write_text(with_settings(INVENTORY, "secure: true"))
     cli("bootstrap --yes")
     cluster = load_inventory(Path("inventory.yaml"))
     for host in hosts.values():

@@ -7,15 +7,16 @@ from pathlib import Path
 import pytest
 
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 
 PASSWORD = "Zq7XvK2wJ9pLm4RtY8bNc3HdF6gSx5Ue"
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 hosts:
   m1: {address: 10.0.0.1, roles: [zookeeper, master, marathon]}
   a1: {address: 10.0.0.4, roles: [agent]}
 proxy: {http: 'http://10.0.0.9:3128', username: anna, password: 'env:PROXY_PASSWORD'}
-"""
+""")
 
 
 @pytest.fixture(autouse=True)

@@ -9,14 +9,15 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 hosts:
   m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon]}
   a1: {address: 192.0.2.4, roles: [agent]}
 proxy: {http: 'http://proxy.invalid:3128', username: anna, password: 'env:PROXY_PASSWORD'}
-"""
+""")
 
 
 @pytest.fixture

@@ -16,6 +16,7 @@ import yaml
 
 from mesosctl.inventory import example, host_settings, spec
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
+from mesosctl.inventory.key_reference import get_default
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
 from mesosctl.inventory.spec_lists import LISTS
@@ -26,6 +27,7 @@ from mesosctl.settings.section import Overrides, Section, Variants
 from mesosctl.settings.yaml_parser import parse_yaml
 from tests.helpers.recordings.expected_files import assert_same
 from tests.helpers.repository.inventory_reference import every_key, reference
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 ROOT = Path(__file__).parents[3]
 EXAMPLE = ROOT / "inventory.example.yaml"
@@ -129,9 +131,10 @@ def test_the_reference_explains_every_key() -> None:
 def test_every_key_can_be_given_its_default() -> None:
     full = read_bytes(every_key().encode(), EXAMPLE)
     assert full.problems == ()
-    short = read_bytes(
-        yaml.safe_dump({"name": "demo", "hosts": yaml.safe_load(every_key())["hosts"]}).encode(), EXAMPLE
-    )
+    # For the keys of `DEFAULTS`, the fields declare the value that turns the feature off. Flags have no fields.
+    document = turn_off_defaults({"name": "demo", "hosts": yaml.safe_load(every_key())["hosts"]})
+    del document["marathon"]["flags"]
+    short = read_bytes(yaml.safe_dump(document).encode(), EXAMPLE)
     assert full.cluster is not None
     assert short.cluster is not None
     assert dataclasses.replace(full.cluster, origins=short.cluster.origins) == short.cluster
@@ -161,21 +164,21 @@ def test_the_schema_takes_either_form_or_both() -> None:
 
 
 def test_the_schema_describes_every_key_and_no_other() -> None:
-    def look(schema: Any, section: Section) -> None:
+    def look(schema: Any, section: Section, prefix: str = "") -> None:
         assert schema["additionalProperties"] is False
         for key in section.keys.values():
             described = schema["properties"][key.name]
             assert described["description"] == key.doc
             if isinstance(key.kind, Section):
-                look(described["anyOf"][0] if key.optional else described, key.kind)
-            elif isinstance(key.default, (str, int, float)):
-                assert described["default"] == key.default
+                look(described["anyOf"][0] if key.optional else described, key.kind, f"{prefix}{key.name}.")
+            elif isinstance(default := get_default(prefix + key.name, key), (str, int, float)):
+                assert described["default"] == default
         extra = schema["properties"].keys() - section.keys.keys()
         assert all(schema["properties"][name]["deprecated"] for name in extra)
 
     schema = json_schema()
     look(schema, spec.INVENTORY)
-    look(schema["properties"]["hosts"]["additionalProperties"], HOST)
+    look(schema["properties"]["hosts"]["additionalProperties"], HOST, "hosts.NAME.")
 
 
 @cache

@@ -43,7 +43,7 @@ def test_a_list_only_adds_its_role(line, changed):
 @pytest.mark.parametrize("head", ["", "name: shop\nsecure: false\n"])
 def test_the_name_the_defaults_and_the_ids_stay(head):
     before, after = cluster_of(head + HOSTS), cluster_of(head + MIXED)
-    assert (after.name, after.origins.defaulted, after.secure) == (before.name, before.origins.defaulted, before.secure)
+    assert (after.name, after.hardening, after.secure) == (before.name, before.hardening, before.secure)
     assert not after.origins.has_role_lists
     assert after.host("m1").zookeeper_id == 7
 

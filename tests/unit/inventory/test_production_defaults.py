@@ -63,7 +63,7 @@ def suggestion(text: str) -> Problem:
 @pytest.mark.parametrize("text", [INITIAL, PLAIN, "masters: m\nagents: m\n"], ids=["init", "hosts", "lists"])
 def test_every_form_of_inventory_sets_the_flags_of_agents_and_marathon(text: str) -> None:
     cluster = cluster_of(text)
-    assert cluster.secure
+    assert cluster.secure is ("secure: false" not in text)
     assert agent_flags(cluster, cluster.hosts[0]).items() >= AGENT.items()
     assert build_marathon_flags(cluster, cluster.hosts[0]).items() >= MARATHON.items()
     assert AGENT.keys() <= AgentFlags.declarations().keys()

@@ -34,7 +34,7 @@ def test_a_password_file_in_utf16_is_read(saved):
 
 
 def test_an_inventory_is_edited(saved):
-    path = saved("i.yaml", INVENTORY + "  a2: {address: 10.0.0.5, roles: [agent]}\n")
+    path = saved("i.yaml", INVENTORY.replace("  a1:", "  a2: {address: 10.0.0.5, roles: [agent]}\n  a1:"))
     edit.write(path, edit.without_host(path, "a2"))
     assert path.read_bytes() == saved("expected.yaml", INVENTORY).read_bytes()
     assert b"secure: true" in edit.with_secure(path, True)

@@ -40,7 +40,7 @@ def edited(old, new=""):
 
 def without_ingress(workload, patch):
     workload.edit(", ingress]", "]")
-    workload.edit('ingress: {domains: ["*.apps.example"]}', "")
+    workload.edit('domains: ["*.apps.example"], ', "")
 
 
 def planned(operation, plan=None, *, is_answering=True):
@@ -89,7 +89,7 @@ ROWS = (
     Row("bootstrap -y", "without the ingress", without_ingress),
     Row("bootstrap -y", "with other service ports", edited("{domains:", "{service_ports: [20000-20099], domains:")),
     Row("bootstrap -y", "with another group", edited("{domains:", "{groups: [public], domains:")),
-    Row("bootstrap -y", "with a `task_user`", edited("names:", "hardening: {task_user: tasks}\nnames:")),
+    Row("bootstrap -y", "with a `task_user`", edited("task_user: null", "task_user: tasks")),
     Row("bootstrap -y", "in which a1 is no agent", edited("4, roles: [agent]", "4, roles: [monitoring]")),
     Row("start-cluster"),
     Row("start-cluster", "without the ingress", without_ingress),

@@ -12,13 +12,14 @@ from mesosctl.operations.recovery import outgrowing
 from mesosctl.runtime.marathon.core.secrets import SecretStore, UnavailableSecretError
 from mesosctl.runtime.marathon.store.records import encode_value
 from mesosctl.shared.marathon_model import parse_app, parse_pod
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: new
 distribution: preinstalled
 hosts: {n1: {address: 192.0.2.1, roles: [zookeeper, master, marathon, agent]}}
 marathon: {flags: {mesos_role: marathon, mesos_authentication_principal: marathon}}
-"""
+""")
 DOCKER = {"type": "DOCKER", "docker": {"image": "db"}}
 SECRET = {"secrets": {"key": {"source": "key"}}, "env": {"KEY": {"secret": "key"}}}
 JOB = {"id": "dump", "run": {"cpus": 1, "mem": 32, "cmd": "true"}, "schedules": [{"id": "a", "cron": "* * * * *"}]}

@@ -34,7 +34,7 @@ from mesosctl.tasks.safety_checks import zookeeper_members
 from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.helpers.toolkit.refusing_checks import assert_each_check_stops
-from tests.helpers.toolkit.without_defaults import add_settings
+from tests.helpers.toolkit.without_defaults import add_settings, turn_off_defaults
 from tests.unit.cli.command_line import PHRASE
 from tests.unit.components.ensembles import DATA, member
 from tests.unit.operations.stored_trees import instance, tree
@@ -65,7 +65,7 @@ def write_inventory(servers=3):
     hosts["a1"] = {"address": "10.0.0.9", "roles": ["agent"]}
     flags = {"mesos_role": "marathon", "mesos_authentication_principal": "marathon"}
     document = {"name": "demo", "hosts": hosts, "mesos": {"quorum": servers // 2 + 1}, "marathon": {"flags": flags}}
-    Path("inventory.yaml").write_text(yaml.safe_dump(document))
+    Path("inventory.yaml").write_text(yaml.safe_dump(turn_off_defaults(document)))
 
 
 def cluster():
@@ -189,7 +189,7 @@ def reinstall_the_servers(hosts):
     for name in ("m1", "m2", "m3"):
         hosts[name].facts = make_typical_facts("debian")
     servers = tuple(host.address for host in cluster().hosts if host.is_server)
-    mark = ClusterRecord(name=cluster().name, servers=servers, addresses=(cluster().host("a1").address,))
+    mark = ClusterRecord(name=cluster().name, servers=servers, addresses=(cluster().host("a1").address,), edition=3)
     hosts["a1"].facts = replace(hosts["a1"].facts, identity=IdentityFacts(record=mark))
 
 

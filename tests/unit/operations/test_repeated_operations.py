@@ -24,16 +24,17 @@ from mesosctl.operations.storage import kept_volumes
 from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit import fake_hosts
 from tests.helpers.toolkit.moving_cluster import WORK_DIR, Fault, Killed, MovingCluster
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 from tests.unit.marathon.residents import database
 from tests.unit.operations.table_rows import ROWS, Row
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 hosts:
   m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   a1: {address: 192.0.2.11, roles: [agent]}
   a2: {address: 192.0.2.12, roles: [agent]}
-"""
+""")
 HOSTS = ("a2", "m1", "a1")
 LEFT_OUT = {
     "remove m1": "this cluster has one server",

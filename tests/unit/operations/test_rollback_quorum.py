@@ -19,6 +19,7 @@ from mesosctl.tasks.components import list_components
 from mesosctl.tasks.status import HostStatus, RoleState, ServiceState
 from mesosctl.tasks.zookeeper.package import HOME
 from tests.helpers.toolkit import fake_hosts
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 MASTER = "mesos-master"
 SERVERS = ("m1", "m2", "m3")
@@ -281,7 +282,7 @@ def test_a_voter_that_starts_after_the_canaries_counts_for_the_later_restarts(cl
 def test_a_refusal_tells_a_stopped_voter_from_an_unreachable_one(cli, outdated_hosts):
     servers = {f"m{n}": {"address": f"192.0.2.{n}", "roles": ["master"]} for n in range(1, 6)}
     servers["m1"]["roles"] += ["zookeeper", "agent"]
-    Path("inventory.yaml").write_text(yaml.safe_dump({"name": "demo", "hosts": servers}))
+    Path("inventory.yaml").write_text(yaml.safe_dump(turn_off_defaults({"name": "demo", "hosts": servers})))
     outdated_hosts["m5"].is_up, outdated_hosts.down = False, {("m4", MASTER): "inactive"}
     refusal = cli("upgrade -y", ExitCode.REFUSED).err
     assert "m4: mesos-master is down" in refusal

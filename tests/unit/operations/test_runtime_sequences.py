@@ -27,12 +27,16 @@ from mesosctl.tasks.status import HostStatus
 from mesosctl.verify.managed_files import compare_managed_files
 from tests.conftest import CHANCE
 from tests.helpers.cases import limit_cases
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 from tests.unit.cli.command_line import run
 from tests.unit.operations.runtime_hosts import RuntimeHosts
 
 OLD, NEW, MIXED = ("idna-3.9", "tzdata-2026.4"), ("idna-3.10", "tzdata-2026.4"), ("idna-3.8", "tzdata-2026.6")
 LOSSES = ("sbin/mesos-agent", "lib", ".mesosctl-archive", ".mesosctl-contents", ".mesosctl-sources", ".")
-INVENTORY = "name: demo\nhosts:\n  h1: {address: 192.0.2.1, roles: [zookeeper, master, agent], zookeeper_id: 1}\n"
+INVENTORY = (
+    with_defaults_off("name: demo")
+    + "hosts:\n  h1: {address: 192.0.2.1, roles: [zookeeper, master, agent], zookeeper_id: 1}\n"
+)
 
 
 class Runtime(NamedTuple):

@@ -10,18 +10,19 @@ from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.hosts.while_stopped import describe_deadlines, describe_outages
 from mesosctl.tasks.mesos.patience import FOREVER_SECONDS
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 from tests.unit.operations.every_operation import hosts, master, mesosctl
 
 __all__ = ["hosts", "master", "mesosctl"]  # fixtures
 
-INVENTORY = """
+INVENTORY = with_defaults_off("""
 name: demo
 hosts:
   m1: {address: 192.0.2.1, roles: [zookeeper, master]}
   m2: {address: 192.0.2.2, roles: [marathon, ingress]}
   a1: {address: 192.0.2.3, roles: [agent]}
 names: {enabled: true}
-"""
+""")
 
 
 @pytest.fixture

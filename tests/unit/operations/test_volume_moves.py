@@ -24,20 +24,21 @@ from mesosctl.transport import TransportError
 from tests.helpers.cases import sample_cases
 from tests.helpers.toolkit.fake_hosts import FakeHosts
 from tests.helpers.toolkit.moving_cluster import ROOM, Fault, Killed, MovingCluster
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 from tests.unit.cli import command_line
 from tests.unit.marathon.residents import database
 from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
 
 __all__ = ["hosts", "master", "mesosctl"]  # fixtures
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
 hosts:
   m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   a1: {address: 192.0.2.11, roles: [agent]}
   a2: {address: 192.0.2.12, roles: [agent]}
   a3: {address: 192.0.2.13, roles: [agent]}
-"""
+""")
 CHECKED = {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "true"}, "maxConsecutiveFailures": 0}]}
 TWO_VOLUMES = {
     "type": "MESOS",

@@ -15,6 +15,7 @@ from mesosctl.resources.types import Service
 from mesosctl.security import vault
 from mesosctl.shared.logins import parse_logins, verify_password
 from tests.helpers.toolkit.fake_hosts import FakeHosts
+from tests.helpers.toolkit.without_defaults import with_settings
 from tests.unit.cli.command_line import INVENTORY, PHRASE
 
 FOLDER = "file /usr/local/etc/mesos"
@@ -25,7 +26,7 @@ pytestmark = pytest.mark.usefixtures("hosts")
 @pytest.fixture
 def hosts(cli, monkeypatch):
     inventory = Path("inventory.yaml")
-    inventory.write_text(inventory.read_text() + "secure: true\n")
+    inventory.write_text(with_settings(inventory.read_text(), "secure: true"))
     vault.store_vault(load_inventory(inventory))
     gather = FakeHosts._gather
 
@@ -117,7 +118,7 @@ def test_users_are_refused_where_nothing_enforces_them(mesosctl, hosts):
     ],
 )
 def test_a_user_is_refused_if_the_inventory_would_defeat_the_level(mesosctl, hosts, settings, reason):
-    Path("inventory.yaml").write_text(INVENTORY + settings)
+    Path("inventory.yaml").write_text(with_settings(INVENTORY, settings))
     assert reason in mesosctl("user add ci --level deploy --group /shop", 4)["error"]["message"]
     assert not STORE.exists()
     assert not hosts.written

@@ -4,6 +4,16 @@
 # Name of the cluster. Default: a unique one, which the first `bootstrap` writes into the file.
 name: mesos
 
+# Passwords and TLS for all services, made by mesosctl; `mesosctl secure` turns them on in a running
+# cluster. Until it has finished, it sets this key to `moving`: passwords and TLS are then accepted,
+# but not required.
+secure: false
+
+# Restrictions for tasks, users and the masters' SSH key; `mesosctl check` lists those that are off.
+hardening:
+  admin_credentials: null
+  task_user: null
+
 # How to reach the hosts and become root on them. A host's own `ssh` wins, key by key.
 ssh:
   user: root
@@ -44,6 +54,14 @@ proxy:
 # disabled stays that way.
 selinux: unmanaged
 
+# `managed` opens the cluster's ports where firewalld or ufw is active, but never enables them. It
+# also allows the rules for `task_ports.private`.
+firewall: unmanaged
+
+# Who may connect to the ports that the agents offer to tasks.
+task_ports:
+  private: null
+
 # The ZooKeeper ensemble: the hosts with the role zookeeper.
 zookeeper:
   peer_port: 2333
@@ -62,3 +80,10 @@ mesos:
   agent:
     work_dir: /var/lib/mesos-agent
     containerizers: [mesos]
+
+# Marathon: the hosts with the role marathon.
+marathon:
+  flags:
+    mesos_role: null
+    mesos_authentication_principal: null
+    enable_features: null

@@ -4,6 +4,16 @@
 # Name of the cluster. Default: a unique one, which the first `bootstrap` writes into the file.
 name: production
 
+# Passwords and TLS for all services, made by mesosctl; `mesosctl secure` turns them on in a running
+# cluster. Until it has finished, it sets this key to `moving`: passwords and TLS are then accepted,
+# but not required.
+secure: false
+
+# Restrictions for tasks, users and the masters' SSH key; `mesosctl check` lists those that are off.
+hardening:
+  admin_credentials: null
+  task_user: null
+
 # How to reach the hosts and become root on them. A host's own `ssh` wins, key by key.
 ssh:
   user: root
@@ -44,6 +54,14 @@ proxy:
 # disabled stays that way.
 selinux: permissive
 
+# `managed` opens the cluster's ports where firewalld or ufw is active, but never enables them. It
+# also allows the rules for `task_ports.private`.
+firewall: unmanaged
+
+# Who may connect to the ports that the agents offer to tasks.
+task_ports:
+  private: null
+
 # The ZooKeeper ensemble: the hosts with the role zookeeper.
 zookeeper:
   heap: 1024
@@ -77,6 +95,9 @@ marathon:
     http_credentials: env:MARATHON_HTTP_CREDENTIALS
     disable_ha: ""
     task_launch_timeout: 600000
+    mesos_role: null
+    mesos_authentication_principal: null
+    enable_features: null
 
 # What the hosts have, and this inventory does not say:
 # - m1: packages uses the proxy http://proxy.example.com:3128/, the inventory has one for all tools and
