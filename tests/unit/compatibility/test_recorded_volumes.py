@@ -18,6 +18,7 @@ from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import File
 from mesosctl.runtime.marathon.store import records
 from tests.helpers.recordings import recorded
+from tests.helpers.releases import COMMITS
 
 PASSPHRASE = Secret("test", recorded.PASSPHRASE)
 pytestmark = pytest.mark.parametrize("release", recorded.releases("volumes.backup"))
@@ -59,7 +60,8 @@ def test_an_unfinished_move_keeps_both_ends_and_knows_the_valid_one(release):
 
 def test_a_host_can_be_changed_after_a_finalized_upgrade(release, tmp_path):
     notes = recorded.unpack(release, "finalized-host.json.gz", tmp_path) / STATE_DIR[1:]
-    assert (notes / "format").read_text() == "2\n"
+    if release == COMMITS["0.12.0"]:  # the last release that raised the format
+        assert (notes / "format").read_text() == "2\n"
     before = (notes / "manifest").read_text().splitlines()
     program = compile_program([File(path=f"{tmp_path}/new", content="x")], Mode(write=True), nonce="n", step_timeout=60)
     subprocess.run(["sh"], input=program.replace(STATE_DIR, str(notes)), capture_output=True, text=True, check=True)
