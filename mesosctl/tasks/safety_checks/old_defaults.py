@@ -9,6 +9,7 @@ from mesosctl.model import Cluster, Role, old_defaults
 from mesosctl.model.old_defaults import OldDefault
 from mesosctl.model.origins import EDITION
 from mesosctl.problems import Problem
+from mesosctl.tasks.marathon import gpus
 from mesosctl.support.text import host_list
 from mesosctl.tasks.docker.repository import leaves_centos_8_by_default
 
@@ -36,17 +37,29 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         yield _describe_choice(
             cluster,
             "the cluster has the defaults of an earlier release, and today's are safer",
-            old_defaults.list_missing_lines(cluster, edition),
-            f"Delete any line except `{_CONSENT}` to get that protection. `mesosctl plan` shows the effect",
+            _list_present_values(cluster, facts, edition),
+            "To get a protection, leave out its line. `mesosctl plan` then shows what changes",
         )
     elif recorded < EDITION and _would_secure_at_once(cluster, facts):
         yield _describe_choice(
             cluster,
             "the cluster runs without passwords and TLS, and turning them on at once would cut off its tasks",
-            old_defaults.list_missing_lines(cluster, old_defaults.NO_EDITION),
+            _list_present_values(cluster, facts, old_defaults.NO_EDITION),
             "Then run `mesosctl upgrade`, `mesosctl upgrade --finalize` and `mesosctl secure`, which stops no task. "
             "After that, delete the other lines to get those protections too",
         )
+
+
+def _list_present_values(cluster: Cluster, facts: Mapping[str, Facts], edition: int) -> list[OldDefault]:
+    """Return an edition's values that the inventory lacks, except those that the cluster has left behind.
+
+    The hosts store a key among their applied settings only if it does not have its old value. That also tells edition 1
+    from no edition, if the inventory has lost its line.
+    """
+    scopes = (scope for host in facts.values() for scope in host.record.settings.scopes.values())
+    # Marathon gets the feature for GPUs with every edition.
+    applied = {key for scope in scopes for key, stored in scope.items() if stored.value != gpus.FEATURE}
+    return [old for old in old_defaults.list_missing_lines(cluster, edition) if old.key not in applied]
 
 
 def _would_secure_at_once(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:

@@ -11,6 +11,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.old_inventories import describe_edits_for_rollback
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import DeclaredCluster, old_defaults
+from mesosctl.model.applied_settings import AppliedSettings, AppliedValue
 from mesosctl.model.old_defaults import NO_EDITION, OLD_DEFAULTS, OldDefault
 from mesosctl.model.record import Record
 from mesosctl.operations.backup import contents, sealed
@@ -133,6 +134,17 @@ def test_without_the_lines_the_cluster_gets_the_new_defaults(team):
     team.anna.check_out(f"{LISTS}defaults: 3\n")
 
     assert "live-restore in /etc/docker/daemon.json" in team.anna.run("plan", 2).text
+
+
+def test_the_lines_do_not_undo_what_a_colleague_has_turned_on(team):
+    set_up_as_earlier_release(team, LISTS, 1)
+    stored = AppliedSettings(scopes={"tasks": {"tasks.enforce_cpus": AppliedValue(True, False)}})
+    facts = team.hosts["a1"].facts
+    facts = replace(facts, record=replace(facts.record, settings=stored))
+
+    (refusal,) = find_refusals(resolve(team.anna), {"a1": facts})
+    assert "limit_swap: null" in refusal.fix
+    assert "enforce_cpus" not in refusal.fix
 
 
 def test_a_running_open_cluster_is_led_to_secure(team):
