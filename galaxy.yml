@@ -17,6 +17,7 @@ build_ignore:
   - "*.json"
   - "*.xml"
   - "*.yaml"
+  - CHANGELOG.md
   - CONTRIBUTING.md
   - Makefile
   - README.md

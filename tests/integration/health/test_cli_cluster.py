@@ -110,11 +110,12 @@ class TestCheck:
 
     def test_a_running_cluster_is_fit(self, mesosctl: Mesosctl) -> None:
         found = self.findings(mesosctl)
-        for check in ("authentication", "volume-trash", "defaults"):
+        for check in ("authentication", "volume-trash"):
             assert found.pop(("", check))[0][0] == "warning"
         # The hosts have this machine's memory. If that is small, an agent beside servers offers too much of it.
         others = (found[key] for key in found if "its agent offers" not in found[key][0][1])
         assert {severity for findings in others for severity, _ in findings} == {"ok"}
+        assert found["", "defaults"] == [("ok", "the cluster supports all defaults")]
         assert "2181, 3888" in found["h1", "ports"][0][1]
         assert "reached" in found["h1", "package-source"][0][1]
         assert found["h1", "names"] == [("ok", "all 3 names resolve")]
