@@ -18,6 +18,7 @@ from tests.unit.components.daemon_plans import list_written, make_agent
 SETTING = "live-restore in /etc/docker/daemon.json"
 ON = '{"live-restore": true}'
 OURS = DockerFacts(path="/usr/bin/dockerd", running=True, live_restore=True, own_live_restore="on", settings=ON)
+OFF = "docker: {live_restore: null}"
 
 
 def ids(more="", roles="zookeeper, master, agent", **facts):
@@ -35,7 +36,7 @@ def test_a_reset_removes_the_setting_before_it_stops_the_engine():
 @pytest.mark.parametrize(
     "other",
     [
-        {"more": "docker: {live_restore: null}"},
+        {"more": OFF},
         {"more": "docker: {live_restore: true}\ndistribution: preinstalled"},
         {"more": "docker: {live_restore: true}\nmesos: {agent: {containerizers: [mesos]}}"},
         {"more": "docker: {live_restore: true}", "roles": "zookeeper, master"},
@@ -86,7 +87,7 @@ def test_the_setting_is_added_or_repaired(more, facts):
 
 @pytest.mark.parametrize(
     ("more", "record", "left"),
-    [(STATED, "on", {"live-restore": False}), ("", "on", {"live-restore": False}), ("", "leaving", {})],
+    [(STATED, "on", {"live-restore": False}), (OFF, "on", {"live-restore": False}), (OFF, "leaving", {})],
 )
 def test_a_setting_that_is_off_is_the_operators_unless_a_removal_was_interrupted(more, record, left):
     change = daemon_change.plan_change(*make_agent(more, settings='{"live-restore": false}', own_live_restore=record))

@@ -27,7 +27,7 @@ AFTER_0_9 = {
 
 def plan(declared, more="", **engine_facts):
     """Return the change for these `docker.settings`, and its notes as one text."""
-    cluster, host, facts = make_agent(f"docker: {{settings: {{{declared}}}}}\n{more}")
+    cluster, host, facts = make_agent(f"docker: {{live_restore: null, settings: {{{declared}}}}}\n{more}")
     engine = replace(facts.docker_engine, **engine_facts)
     change = daemon_change.plan_change(cluster, host, replace(facts, docker_engine=engine))
     return change, "\n".join(text for _, text in daemon_notes.list_notes(engine, change))

@@ -23,10 +23,10 @@ from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.mesos import configuration as mesos
 from mesosctl.tasks.mesos import service as mesos_service
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
+from tests.helpers.toolkit.without_defaults import with_defaults_off
 
-INVENTORY = """\
+INVENTORY = with_defaults_off("""\
 name: demo
-secure: false
 hosts:
   m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   a1: {address: 192.0.2.2, roles: [agent]}
@@ -38,7 +38,7 @@ mesos:
     operators: all
     acls: acls.json
   tls: {certificate: "{host}.pem", key: "{host}.key", ca: ca.pem}
-"""
+""")
 CERTIFICATE = "-----BEGIN CERTIFICATE-----\nof {}\n-----END CERTIFICATE-----\n"
 KEY = "-----BEGIN PRIVATE KEY-----\nthe private key of {}\n-----END PRIVATE KEY-----\n"
 

@@ -134,7 +134,7 @@ def test_no_example_leads_to_a_cluster_without_passwords() -> None:
     pages = [*PAGES, *sorted(ROOT.glob("roles/**/README.md"))]
     examples = [(page, example) for page in pages for example in inventories(page.read_text())]
     examples += [(file, file.read_text()) for file in ROOT.glob("inventory.*.yaml")]
-    assert any("\nhosts:" in example for _, example in examples)
+    assert any("hosts" in yaml.safe_load(example) for _, example in examples)
     assert [f"{page.relative_to(ROOT)}:\n{example}" for page, example in examples if is_open(example)] == []
 
 
