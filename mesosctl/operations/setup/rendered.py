@@ -15,7 +15,9 @@ from mesosctl.resources.types import Block, File, Resource, SettingLine
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks import COMPONENT_NAMES, resources_of_component
 
-HOST_SPECIFIC_COMPONENTS = frozenset({"ssh_keys", "zookeeper", "mesos", "marathon"})
+HOST_SPECIFIC_COMPONENTS = frozenset(
+    {"ssh_keys", "zookeeper", "mesos", "marathon", "task_ports", "ingress_service", "monitoring_service"}
+)
 """Components whose files may differ between hosts with the same roles."""
 
 

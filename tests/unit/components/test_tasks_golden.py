@@ -20,6 +20,7 @@ import pytest
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode
 from mesosctl.facts import make_typical_facts
+from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Ssh
 from mesosctl.operations.setup import rendered
 from mesosctl.resources.program import APPLY, compile_program
@@ -29,6 +30,7 @@ from tests.helpers.calls import count_own_calls
 from tests.helpers.recordings.expected_files import UPDATE
 from tests.unit.components.golden_hosts import CASES, FAMILIES, GOLDEN, different_hosts, load
 from tests.unit.components.made_up import facts_of
+from tests.unit.inventory.inventory_texts import cluster_of
 
 
 def render_host(cluster, host, facts) -> list[rendered.Rendered]:
@@ -256,6 +258,16 @@ def test_files_that_follow_from_the_roles_of_a_host(case: str) -> None:
     assert rendered.render_all_hosts(cluster, facts) == {
         host.name: render_host(cluster, host, facts) for host in cluster.hosts
     }
+
+
+def test_hosts_with_the_same_roles_get_their_own_certificates_and_port_rules() -> None:
+    agents = "agents: [a=203.0.113.7, b=10.0.0.3]\ningresses: [a, b]\nmonitors: [a, b]\n"
+    cluster, facts = (
+        resolve_cluster(cluster_of(f"name: c\nmasters: [10.0.0.1]\n{agents}")),
+        make_typical_facts("debian"),
+    )
+
+    assert rendered.render_all_hosts(cluster, facts)["b"] == render_host(cluster, cluster.host("b"), facts)
 
 
 def test_a_text_that_names_every_host_is_made_once() -> None:
