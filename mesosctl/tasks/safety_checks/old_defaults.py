@@ -9,9 +9,9 @@ from mesosctl.model import Cluster, Role, old_defaults
 from mesosctl.model.old_defaults import OldDefault
 from mesosctl.model.origins import EDITION
 from mesosctl.problems import Problem
-from mesosctl.tasks.marathon import gpus
 from mesosctl.support.text import host_list
 from mesosctl.tasks.docker.repository import leaves_centos_8_by_default
+from mesosctl.tasks.marathon import gpus
 
 OLD_DEFAULTS = "old-defaults"
 _CONSENT = f"defaults: {EDITION}"
