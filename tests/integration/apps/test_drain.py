@@ -37,7 +37,8 @@ class Operator:
         hosts = {f"a{number}": {"address": self.site.host(number), "roles": ["agent"]} for number in (1, 2, 3)}
         document = {
             "name": "drained",
-            "hosts": {"m": {"address": "127.0.0.1", "roles": list(roles)}, **hosts},
+            # The agents listen on the master's address, so their own hosts must match first.
+            "hosts": {**hosts, "m": {"address": "127.0.0.1", "roles": list(roles)}},
             "mesos": {"master": {"port": self.site.masters[0]}},
             "marathon": {"port": self.marathon.port},
         }
