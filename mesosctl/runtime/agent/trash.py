@@ -8,7 +8,7 @@ data stays on the disk where the volume was.
     MOUNT/.trash-ID/                    the data on a MOUNT disk, where it has to stay inside the volume's directory
 
 Data is only renamed, never copied. The record is written before each step, so that a restarted agent can finish any
-step that a crash has interrupted. If mesosctl is downgraded to a release without a trash, these files are ignored.
+step that a crash has interrupted.
 
 To restore data, an operator gives the entry a "claim", which is the prefix of a volume's id (its persistence id). If
 the claim is `db#data#`, the next volume on that disk with an id such as `db#data#1` starts with the entry's data. On a

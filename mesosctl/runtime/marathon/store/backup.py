@@ -1,8 +1,7 @@
 """Writes and reads backups of Marathon's key-value store.
 
 A backup is a tar file with one member for each stored value. The member's name is the URL-quoted key. The backup's
-checksum is not a member, but a comment in the tar's pax header. Older releases of mesosctl, which know nothing of
-checksums, ignore the comment and can still read the file.
+checksum is not a member, but a comment in the tar's pax header.
 
 A future release may change the format. Such a backup will contain a member called `format`, which is not a valid key.
 This release refuses any backup with that member.
