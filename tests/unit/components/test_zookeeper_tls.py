@@ -36,7 +36,7 @@ hosts:
   z3: {address: 192.0.2.3, roles: [zookeeper], zookeeper_id: 3}
   m1: {address: 192.0.2.4, roles: [master, marathon, agent]}
 """
-SECURE = "secure: true\n"
+SECURE, OPEN = "secure: true\n", "secure: false\n"
 WITHOUT = SECURE + "zookeeper: {tls: false}\n"
 APACHE = SECURE + "distribution: preinstalled\n"
 
@@ -105,7 +105,7 @@ def test_only_the_bundled_marathon_uses_tls_with_apache_mesos(declare):
     assert clients(declare(APACHE)) == {"credentials.env"}
 
 
-@pytest.mark.parametrize("more", ["secure: false", WITHOUT, SECURE + "zookeeper: {settings: {sslQuorum: 'true'}}"])
+@pytest.mark.parametrize("more", [OPEN, WITHOUT, SECURE + "zookeeper: {settings: {sslQuorum: 'true'}}"])
 def test_no_tls_unless_mesosctl_is_asked_for_it(declare, more):
     cluster = declare(more)
     assert not clients(cluster)
@@ -119,7 +119,7 @@ def test_a_running_ensemble_goes_through_every_phase(declare):
     assert phases(off, servers(on, REQUIRED, REQUIRED, REQUIRED)) == [USED, ACCEPTED, OFF]
 
 
-@pytest.mark.parametrize(("more", "goal"), [(SECURE, REQUIRED), (WITHOUT, OFF), ("", OFF)])
+@pytest.mark.parametrize(("more", "goal"), [(SECURE, REQUIRED), (WITHOUT, OFF), (OPEN, OFF)])
 def test_servers_stay_at_most_one_phase_apart_after_any_interruption(declare, more, goal):
     cluster = declare(more)
     for running in (each for each in product(TlsPhase, repeat=3) if max(each) - min(each) <= 1):
@@ -155,7 +155,7 @@ def test_clients_wait_until_the_servers_accept_tls(declare):
 
 @pytest.mark.parametrize(("phase", "removed"), [(ACCEPTED, False), (OFF, True)])
 def test_a_server_keeps_its_key_until_tls_is_off(declare, phase, removed):
-    cluster = tls.with_phase(declare(""), phase)
+    cluster = tls.with_phase(declare(OPEN), phase)
     found = resources_of(get_stage("configure"), cluster, cluster.host("z1"), servers(cluster, USED)["z1"])
     assert (FileReverted(path=tls.KEYSTORE) in found) is removed
 

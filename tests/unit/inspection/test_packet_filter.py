@@ -14,6 +14,8 @@ from mesosctl.inventory.load import read_bytes
 
 INVENTORY = b"""\
 name: c
+secure: false
+names: {enabled: false}
 hosts:
   m1: {address: 10.0.0.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
   a1: {address: 10.0.0.3, roles: [agent]}
