@@ -23,6 +23,7 @@ from mesosctl.inspection.check import security
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.spec import INVENTORY
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import Cluster, Keys
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import METRICS, fingerprint
@@ -40,6 +41,7 @@ from mesosctl.tasks.mesos import shared_login
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import agents
 from mesosctl.tasks.ssh import keys as ssh_keys
+from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 HOSTS = {
     "m1": "{address: 192.0.2.1, roles: [zookeeper, master, marathon, monitoring], zookeeper_id: 1}",
@@ -125,15 +127,17 @@ def test_the_programs_have_only_the_rights_that_they_use(declare):
     assert kinds(cluster, "m1", "master") == own
     assert logins(cluster, "m1", "master")["agent@a1"].host == agent_flags(cluster, cluster.host("a1"))["hostname"]
     assert kinds(cluster, "a1", "agent") == {"operator": "admin", METRICS: "metrics"}
-    assert kinds(cluster, "m1", "marathon") == {METRICS: "metrics"}
+    assert kinds(cluster, "m1", "marathon") == {METRICS: "metrics", "mesosctl-names": "names"}
     of_prometheus = [file.content for file in files(cluster, "m1").values() if file.group == "prometheus"]
     assert cluster.vault.derive_passwords(METRICS)[0] in of_prometheus
     assert cluster.vault.passwords["operator"] not in of_prometheus
 
 
-def test_credentials_of_the_inventory_are_administrators_until_it_lists_those(declare):
+def test_credentials_of_the_inventory_are_administrators_only_if_it_lists_them_or_sets_null(declare):
+    assert {"jenkins": "framework", "alice": "framework"}.items() <= kinds(declare(CREDENTIALS), "m1", "master").items()
+    cluster = declare(CREDENTIALS + "hardening: {admin_credentials: null}\n")
     for host, program in (("m1", "master"), ("a1", "agent")):
-        assert {"jenkins": "admin", "alice": "admin"}.items() <= kinds(declare(CREDENTIALS), host, program).items()
+        assert {"jenkins": "admin", "alice": "admin"}.items() <= kinds(cluster, host, program).items()
     cluster = declare(CREDENTIALS + "hardening: {admin_credentials: [alice]}\n")
     assert {"jenkins": "framework", "alice": "admin"}.items() <= kinds(cluster, "m1", "master").items()
     assert {*kinds(cluster, "a1", "agent")} == {"alice", "operator", METRICS}
@@ -335,7 +339,8 @@ def test_only_root_can_read_a_flag_that_holds_a_secret(declare, flag, mode):
 
 
 def test_check_names_every_option_of_hardening_until_it_is_on(declare, tmp_path):
-    advised = "\n".join(warnings(declare(), "hardening-keys"))
+    turned_off = format_flow(turn_off_defaults({})["hardening"])
+    advised = "\n".join(warnings(declare(f"hardening: {turned_off}\n"), "hardening-keys"))
     assert [key for key in INVENTORY.keys["hardening"].kind.keys if key not in advised] == []
     (tmp_path / "new.yaml").write_text(generate_inventory("new", parse_given_hosts(["192.0.2.1"]), secure=True))
     new = load_inventory(tmp_path / "new.yaml")

@@ -183,7 +183,9 @@ def test_further_credentials_and_an_own_login_of_zookeeper_stay(
 
 def test_certificates_of_the_user_exclude_it(inventory: Path) -> None:
     inventory.write_text(INVENTORY + 'mesos: {tls: {certificate: "{host}.pem", key: "{host}.key"}}\n')
-    assert "`secure: true` creates its own certificates" in [error.message for error in read(inventory).errors]
+    assert "`secure`, which is on by default, creates its own certificates" in [
+        error.message for error in read(inventory).errors
+    ]
 
 
 def test_the_messages_lead_a_secured_cluster_to_certificates_of_the_user(inventory: Path, cluster: Cluster) -> None:
