@@ -64,7 +64,7 @@ def test_app_list_imports_nothing_heavy(closed_port: int) -> None:
 def test_app_list_adds_only_yaml_to_read_an_inventory(tmp_path: Path, closed_port: int) -> None:
     file = tmp_path / "inventory.yaml"
     host = "{address: 127.0.0.1, roles: [zookeeper, master, marathon, agent], zookeeper_id: 1}"
-    file.write_text(f"name: one\nhosts: {{h1: {host}}}\nmarathon: {{port: {closed_port}}}\n")
+    file.write_text(f"name: one\nsecure: false\nhosts: {{h1: {host}}}\nmarathon: {{port: {closed_port}}}\n")
     imported = imported_by_app_list("-i", str(file))
     assert imported & HEAVY == {"yaml"}
 
