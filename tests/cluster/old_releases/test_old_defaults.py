@@ -4,6 +4,8 @@ The tests follow each other on one host for each edition. `pytest -s` shows the 
 """
 
 import re
+from functools import reduce
+from operator import getitem
 
 import pytest
 import yaml
@@ -97,17 +99,14 @@ def test_the_lines_of_the_rollback_leave_the_previous_release_nothing_to_do(clus
     advice = cluster.mesosctl("rollback", "--yes").stdout
     print(advice)
 
-    def follow_advice(document):
-        for key in re.findall(r"[\w.]+", "".join(re.findall(r"delete these keys: (.*)", advice))):
-            *sections, name = key.split(".")
-            section = document
-            for section_name in sections:
-                section = section[section_name]
-            del section[name]
-        for lines in re.findall(r"(?s)set these keys:\n\n(.*?)\n\n", advice):
-            document.update(yaml.safe_load(lines))
+    document = yaml.safe_load(upgraded)
+    for key in re.findall(r"[\w.]+", "".join(re.findall(r"delete these keys: (.*)", advice))):
+        *sections, name = key.split(".")
+        del reduce(getitem, sections, document)[name]
+    for lines in re.findall(r"(?s)set these keys:\n\n(.*?)\n\n", advice):
+        document.update(yaml.safe_load(lines))
 
-    cluster.edit(follow_advice)
+    cluster.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
     previous.mesosctl("plan")
     cluster.inventory.write_text(upgraded)
 
