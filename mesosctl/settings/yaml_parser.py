@@ -50,7 +50,7 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
     Return None if the text is empty, or after a fatal error such as a syntax error.
     """
     builder = TreeBuilder(complain)
-    loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(text)
+    loader: Any = yaml.CSafeLoader(text)
     try:
         while builder.can_continue and loader.check_event():
             builder.feed(loader.get_event())
@@ -68,7 +68,7 @@ def find_end_of_flow_entry(text: str, key_position: Mark) -> Mark:
     `key_position` is where the key begins. `text` must be a valid document.
     """
     end, depth = key_position, 0
-    for token in yaml.scan(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
+    for token in yaml.scan(text, yaml.CSafeLoader):
         if convert_mark(token.start_mark) < key_position:
             continue
         # The value ends at the next `,` or `}` that is not inside a nested list or mapping.

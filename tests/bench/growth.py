@@ -45,7 +45,7 @@ def loop(file: str, folder: str) -> None:
     import yaml
 
     with open(file) as stream:
-        hosts = yaml.load(stream, getattr(yaml, "CSafeLoader", yaml.SafeLoader))["hosts"]
+        hosts = yaml.load(stream, yaml.CSafeLoader)["hosts"]
     template = jinja2.Template("{% for n in range(10) %}export NAME_{{ n }}={{ name }}:{{ address }}\n{% endfor %}")
     for name, host in hosts.items():
         os.makedirs(f"{folder}/{name}/etc")

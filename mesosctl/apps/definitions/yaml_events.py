@@ -19,7 +19,7 @@ def read_events(text: str) -> Iterator[Any]:
     """
     count = 0
     try:
-        for event in yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
+        for event in yaml.parse(text, yaml.CSafeLoader):
             yield event
             count += 1
     except yaml.MarkedYAMLError as error:
