@@ -10,7 +10,6 @@ any value in that style.
 
 from __future__ import annotations
 
-import codecs
 import copy
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -21,6 +20,7 @@ from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.settings import nodes
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.yaml_parser import find_end_of_flow_entry, parse_yaml
+from mesosctl.support.text import decode_text
 
 ItemChange = Callable[[str], Sequence[str]]
 """A function that gets one item of a list, and returns the items to put in its place.
@@ -50,8 +50,7 @@ class Document:
 
     def __init__(self, data: bytes) -> None:
         self.data = data
-        self._bom = codecs.BOM_UTF8 if data.startswith(codecs.BOM_UTF8) else b""
-        self._text = data.decode("utf-8-sig", "replace")
+        self._text = decode_text(data)
         self._line_starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
         self._newline = "\r\n" if "\r\n" in self._text else "\n"
         root = parse_yaml(self._text, _raise_unsafe_edit)
@@ -314,7 +313,7 @@ class Document:
         # Start at the end of the text, so that the offsets of the remaining splices stay valid.
         for splice in sorted(splices, reverse=True):
             text = text[: splice.start] + splice.text + text[splice.end :]
-        edited = Document(self._bom + text.encode())
+        edited = Document(text.encode())
 
         expected, actual = self.value(()), edited.value(())
         for path, value in changes.items():

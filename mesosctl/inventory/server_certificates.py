@@ -31,7 +31,7 @@ class ChainFlaw(NamedTuple):
 
 
 _EXPECTED_LAYOUT = "PEM: the certificate, its chain, and its key without a passphrase"
-_BEGIN_WITHIN_LINE = re.compile(r"[^\n\ufeff]-----BEGIN ")
+_BEGIN_WITHIN_LINE = re.compile(r"[^\n]-----BEGIN ")
 """Matches a PEM block that begins in the middle of a line.
 
 OpenSSL does not find such a block. The package `cryptography` does find it, so parsing alone would not

@@ -15,7 +15,7 @@ from pathlib import Path
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import RawProblem, SettingsReader
-from mesosctl.support.text import decode_text
+from mesosctl.support.text import NotUtf8Error, decode_text
 
 LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Matches the line ends of YAML 1.1."""
@@ -52,10 +52,9 @@ class Source:
 
         try:
             text = decode_text(data)
-        except UnicodeDecodeError as error:
-            before = decode_text(data[: error.start], "replace")
-            self.lines = LINE_BREAK.split(decode_text(data, "replace"))
-            reader.error(_find_end_mark(before), "this is not UTF-8 text")
+        except NotUtf8Error as error:
+            self.lines = [""] * error.line  # there is no text to quote
+            reader.error(Mark(error.line, 1), f"the file cannot be read: {error}")
             return
 
         self.lines = LINE_BREAK.split(text)

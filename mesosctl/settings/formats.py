@@ -20,7 +20,7 @@ from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 from mesosctl.settings.references import register_file
 from mesosctl.settings.resource_names import find_intended_resource
 from mesosctl.settings.values import ProxyUrl
-from mesosctl.support.text import read_text
+from mesosctl.support.text import NotUtf8Error, read_text
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
 _HOSTNAME = rf"{_LABEL}(?:\.{_LABEL})*"
@@ -355,13 +355,15 @@ class FileContent(_File):
             self._check(content)
         except OSError as error:
             return reader.error(mark, f"{file} cannot be read: {error.strerror}")
-        except (ValueError, Wrong):
+        except (ValueError, Wrong) as error:
             # If the file should contain PEM certificates, the user may have supplied the binary DER format by mistake.
             if "PEM" in self.expected and _is_der(file):
                 import shlex
 
                 command = f"openssl x509 -inform der -in {shlex.quote(str(file))} -out certificate.pem"
                 return reader.error(mark, f"{file} is in DER format; convert it to PEM: {command}")
+            if isinstance(error, NotUtf8Error):
+                return reader.error(mark, f"{file} cannot be read: {error}", expected=self.expected)
             return reader.error(mark, f"{file} has invalid content", expected=self.expected)
         return content
 

@@ -9,17 +9,18 @@ Not every command needs every secret, so the subclasses of `SecretKind` differ i
 
 from __future__ import annotations
 
+import codecs
 import os
 import re
 from pathlib import Path
-from typing import Any, BinaryIO, Protocol
+from typing import Any, Protocol
 
 from mesosctl.errors import UsageError
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Kind, describe_node
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.values import Secret
-from mesosctl.support.text import detect_utf16
+from mesosctl.support.text import NotUtf8Error, decode_text
 
 LITERAL = "literal"
 """The reference of a `Secret` that is written in the inventory itself."""
@@ -28,6 +29,8 @@ _VARIABLE_WITH_DEFAULT = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*):-([^}]*)\}")
 _SHELL_VARIABLE = re.compile(r"\$[A-Z_][A-Z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}")
 _SECRET_WORD = re.compile(r'credential|secret|passw|keytab|token|api_?key|"auth"', re.IGNORECASE)
 MAX_SECRET_SIZE = 64 * 1024
+_MAX_READ_BYTES = 4 * (MAX_SECRET_SIZE + 4)
+"""A character takes up to 4 bytes. A few more characters than are allowed reveal a file that is too large."""
 MARATHON_SECRETS = ("http_credentials", "mesos_authentication_secret", "ssl_keystore_password")
 """Flags of Marathon whose value is a secret."""
 
@@ -38,6 +41,8 @@ class SecretKind(Kind):
     expected = "env:NAME or file:PATH"
     note = expected
     secret = True
+    _is_cluster_password = True
+    """Whether this is a password that mesosctl writes to the hosts."""
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if not isinstance(node, nodes.Scalar) or node.null or not node.text:
@@ -83,12 +88,23 @@ class SecretKind(Kind):
             with path.open("rb") as file:
                 if os.fstat(file.fileno()).st_mode & 0o077:
                     reader.warning(node, f"{path} can be read by others", expected=f"chmod 600 {path}")
-                value = _read_text(file)
-        except (OSError, ValueError) as error:
-            if not self._is_required(reader):
-                return Secret(reference, None)
-            reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
-            return reader.error(node, f"the secret cannot be read from {path}: {reason}")
+                data = file.read(_MAX_READ_BYTES)
+            value = decode_text(data)
+        except (OSError, NotUtf8Error) as error:
+            reason = error.strerror if isinstance(error, OSError) else error
+            message = f"the secret cannot be read from {path}: {reason}"
+            if self._is_required(reader):
+                return reader.error(node, message)
+            if isinstance(error, NotUtf8Error):
+                reader.warning(node, message)
+            return Secret(reference, None)
+
+        if self._is_cluster_password and data.startswith(codecs.BOM_UTF8):
+            message = (
+                f"the byte-order mark in {path} is not part of the password, but it was up to mesosctl 0.12. "
+                "If such a release has set the password, `bootstrap` changes it on the hosts"
+            )
+            reader.warning(node, message, expected="UTF-8 without a byte-order mark, which ends this warning")
 
         value = value.removesuffix("\n").removesuffix("\r")
         if not value and self._is_required(reader):
@@ -108,6 +124,8 @@ class LoginSecretKind(SecretKind):
 
     An SSH key is often enough, so this secret may be missing until a login really needs it.
     """
+
+    _is_cluster_password = False
 
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_logins
@@ -136,8 +154,11 @@ PROXY_PASSWORD = ProxyPasswordKind()
 class PemSecretKind(CopiedSecretKind):
     """A secret that may have several lines, such as a private key in PEM format."""
 
+    _is_cluster_password = False
+
     def _create_secret(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
-        return Secret(reference, value)
+        # The file may have been joined from several, each with its own byte-order mark.
+        return Secret(reference, value and value.replace("\ufeff", ""))
 
 
 class MarathonFlagValue(Free):
@@ -193,9 +214,9 @@ def read_secret_reference(reference: str, *, option: str | None = None) -> Secre
     elif scheme == "file" and rest:
         try:
             with resolve_path(rest, Path()).open("rb") as file:
-                value = _read_text(file)[:MAX_SECRET_SIZE].removesuffix("\n").removesuffix("\r")
-        except (OSError, UnicodeDecodeError) as error:
-            reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
+                value = decode_text(file.read(_MAX_READ_BYTES))[:MAX_SECRET_SIZE].removesuffix("\n").removesuffix("\r")
+        except (OSError, NotUtf8Error) as error:
+            reason = error.strerror if isinstance(error, OSError) else error
             raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
     else:
         raise UsageError(f"write a secret as a reference: {SecretKind.expected}", where=option)
@@ -250,18 +271,6 @@ def list_secret_texts(cluster: HasSecrets) -> tuple[str, ...]:
             texts.add(secret.value)
             texts |= {line for line in secret.value.splitlines() if len(line) > 16 and not line.startswith("-----")}
     return tuple(sorted(texts, key=lambda text: (-len(text), text)))
-
-
-def _read_text(file: BinaryIO) -> str:
-    """Return the text in a secret's file. If the file is too large, the result is longer than MAX_SECRET_SIZE.
-
-    A UTF-8 byte-order mark is not stripped. It may already be part of a password that was set from this file, and
-    stripping the mark would change that password.
-    """
-    # A character takes up to 4 bytes. Read a few characters more than are allowed, so that the caller can detect a file
-    # that is too large.
-    data = file.read(4 * (MAX_SECRET_SIZE + 4))
-    return data.decode("utf-16" if detect_utf16(data) else "utf-8")
 
 
 def _is_one_line(value: str) -> bool:

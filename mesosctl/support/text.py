@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import codecs
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
@@ -39,21 +38,25 @@ class InvisibleCharacter(NamedTuple):
         return "replace it with a space" if self.character.isspace() else "delete it"
 
 
-def decode_text(data: bytes, errors: str = "strict") -> str:
-    """Decode a file's content as UTF-8, or as UTF-16 if it begins with a UTF-16 byte-order mark.
+class NotUtf8Error(ValueError):
+    """A user's file has another encoding, or is binary. The caller puts the file's name before the message."""
 
-    Files from Windows may be in UTF-16. Raise UnicodeDecodeError if the content cannot be decoded.
-    """
-    return data.decode("utf-16" if detect_utf16(data) else "utf-8-sig", errors)
+    def __init__(self, line: int) -> None:
+        super().__init__("it is not UTF-8 text; save it as UTF-8")
+        self.line = line
+        """The number of the first line that cannot be decoded."""
 
 
-def detect_utf16(data: bytes) -> str:
-    """Return the UTF-16 codec that a file's byte-order mark indicates, or "" if there is no such mark."""
-    return {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}.get(data[:2], "")
+def decode_text(data: bytes) -> str:
+    """Return the text of a file that a user hands to mesosctl, without a byte-order mark. Raise NotUtf8Error."""
+    try:
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        raise NotUtf8Error(line=error.object.count(b"\n", 0, error.start) + 1) from None
 
 
 def read_text(path: Path) -> str:
-    """Return the text of a file that a user wrote, with Unix line ends. Raise OSError or UnicodeDecodeError."""
+    """Return the text of a user's file, with Unix line ends. Raise OSError or NotUtf8Error."""
     return decode_text(path.read_bytes()).replace("\r\n", "\n").replace("\r", "\n")
 
 

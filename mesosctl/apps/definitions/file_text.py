@@ -18,7 +18,7 @@ from mesosctl.apps.definitions.documents import DefinitionText, parse_text
 from mesosctl.apps.definitions.limits import check_limits
 from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import UsageError
-from mesosctl.support.text import decode_text, find_invisible_characters, normalize_invisible_characters
+from mesosctl.support.text import NotUtf8Error, decode_text, find_invisible_characters, normalize_invisible_characters
 
 _MAX_WARNINGS = 10
 """At most this many invisible characters are reported. A pasted file may have one in every line."""
@@ -31,7 +31,10 @@ def parse_file_content(data: bytes, name: str, variables: Variables = NO_VARIABL
     An invisible character is an error if it changes how the file is parsed. Inside a string value, such a character may
     be intended, and causes only a warning. Raises UsageError with the position of an error.
     """
-    text = _decode_text(data, name)
+    try:
+        text = decode_text(data)
+    except NotUtf8Error as error:
+        raise UsageError(f"cannot be read: {error}", where=f"{name}:{error.line}") from None
     if text.isascii():
         return parse_text(text, name, variables)
 
@@ -73,23 +76,6 @@ def _looks_different(parsed: list[Any], text: str, name: str, variables: Variabl
         )
     except UsageError:
         return False
-
-
-def _decode_text(data: bytes, name: str) -> str:
-    """Decode a file. Raises UsageError if it is binary or has an unsupported encoding."""
-    try:
-        text = decode_text(data)
-    except UnicodeDecodeError as error:
-        # To find the line and column of the first bad byte, decode again with such bytes replaced by U+FFFD, and cut
-        # the text there.
-        lines = _LINE_END.split(decode_text(data, "replace").partition("\ufffd")[0])
-        where = f"{name}:{len(lines)}:{len(lines[-1]) + 1}"
-        raise UsageError("cannot be read: it is not UTF-8 text", where=where, fix="save it as UTF-8") from error
-
-    if "\0" in text:
-        what = "cannot be read: it is binary, or UTF-16 without a byte-order mark"
-        raise UsageError(what, where=name, fix="save it as UTF-8")
-    return text
 
 
 def _normalize_appearance(value: object) -> object:

@@ -13,14 +13,10 @@ from typing import BinaryIO, NamedTuple
 
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
-from mesosctl.support.text import decode_text, detect_utf16, find_invisible_characters, normalize_invisible_characters
+from mesosctl.support.text import NotUtf8Error, decode_text, find_invisible_characters, normalize_invisible_characters
 
-_MAX_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
-"""The size of the largest input that can be a valid secret.
-
-The input may be larger than the secret. UTF-16 doubles the size, and a byte-order mark and a Windows line ending may be
-added.
-"""
+_MAX_INPUT_BYTES = MAX_SECRET_BYTES + len(codecs.BOM_UTF8 + b"\r\n")
+"""The size of the largest input that can be a valid secret."""
 _STORED_AS_IS = "It is stored as it is; --raw silences this warning"
 
 
@@ -46,11 +42,10 @@ def validate_secret_name(name: str) -> str:
 def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
     """Read a secret's value from a stream.
 
-    A single line of text is converted to UTF-8, and its byte-order mark and line ending are removed. Any other input is
-    assumed to be a file whose exact content matters, and is kept byte for byte. With `raw`, every value is kept byte
-    for byte.
+    A single line of text loses its byte-order mark and its line ending. Any other input is assumed to be a file whose
+    exact content matters, and is kept byte for byte. With `raw`, every value is kept byte for byte.
 
-    Raises UsageError if the value is too large, or if it is empty and `raw` is not set.
+    Raises UsageError if the value is too large. Without `raw`, it must also be UTF-8, and not empty.
     """
     data = source.read(_MAX_INPUT_BYTES + 1)
     # Input that is too large was read only in part. It is not normalized, and is refused below.
@@ -66,22 +61,17 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
 
 
 def _normalize_value(data: bytes) -> GivenValue:
-    """Return a single line of text as clean UTF-8, and anything else unchanged.
+    """Return a single line of text without a byte-order mark and a line ending, and anything else unchanged.
 
     If the data are text, the result has warnings about anything that the user probably did not intend.
     """
     try:
         text = decode_text(data)
-    except UnicodeDecodeError:
-        return GivenValue(data)
+    except NotUtf8Error as error:
+        fix = "to store a binary file byte for byte, add --raw"
+        raise UsageError(f"the value cannot be read: {error}", where="standard input", fix=fix) from None
 
     line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
-    if detect_utf16(data) and not (text.isascii() or text.endswith("\n")):
-        # The data begin like UTF-16, but are neither ASCII nor a complete line. They are probably a binary key whose
-        # first bytes happen to equal a byte-order mark. Decoding such a key often succeeds, because most pairs of bytes
-        # are valid characters in UTF-16.
-        return GivenValue(data)
-
     if _is_printable(line):
         return GivenValue(line.encode(), tuple(_warn_about_invisible_character(line)))
 
@@ -98,10 +88,8 @@ def _is_printable(line: str) -> bool:
 
 
 def _warn_about_file_format(data: bytes, text: str) -> Iterator[str]:
-    """Yield warnings about the encoding and the line endings of a value that has several lines."""
-    if detect_utf16(data):
-        yield f"the value is UTF-16 text, which few programs on Linux read. {_STORED_AS_IS}"
-    elif data.startswith(codecs.BOM_UTF8):
+    """Yield warnings about the byte-order mark and the line endings of a value that has several lines."""
+    if data.startswith(codecs.BOM_UTF8):
         yield f"the value begins with a byte-order mark, which many programs reject. {_STORED_AS_IS}"
 
     if _is_printable(text.rstrip("\r\n")):

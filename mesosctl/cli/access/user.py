@@ -27,7 +27,7 @@ from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.clients import endpoints
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
@@ -35,7 +35,7 @@ from mesosctl.model.users import LEVELS, Level, UserRecord
 from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.known_users import fetch_current_users
-from mesosctl.support.text import host_list
+from mesosctl.support.text import NotUtf8Error, decode_text, host_list
 from mesosctl.tasks.marathon import browser_certificate
 from mesosctl.transport.http.route import Routes, Way
 
@@ -99,7 +99,7 @@ def add(
       mesosctl user add alice --level admin
       mesosctl user add ci --level deploy --group /shop
     """
-    chosen_password = sys.stdin.read().rstrip("\r\n") if password_stdin else None
+    chosen_password = _read_password() if password_stdin else None
     operation = AddUser(name=name, level=level, groups=groups, given_password=chosen_password, may_replace=replace)
     session = Session(inventory, options, uses_proxy=False)
     view = AddUserView(session, generated_password=None if password_stdin else operation.password)
@@ -295,3 +295,10 @@ def _describe_rights(user: UserRecord) -> str:
 
 def _make_user_document(user: UserRecord) -> dict[str, object]:
     return {"name": user.name, "level": user.level, "groups": list(user.groups), "changed": user.changed}
+
+
+def _read_password() -> str:
+    try:
+        return decode_text(sys.stdin.buffer.read()).rstrip("\r\n")
+    except NotUtf8Error as error:
+        raise UsageError(f"the password cannot be read: {error}", where="standard input") from None

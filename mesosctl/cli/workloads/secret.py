@@ -42,7 +42,7 @@ def secret() -> None:
 @secret.command("set", short_help="Create a secret, or change its value.", context_settings={"allow_extra_args": True})
 @with_output_document("secret set")
 @click.argument("name")
-@click.option("--raw", is_flag=True, help="Store the input byte for byte, even if it is empty.")
+@click.option("--raw", is_flag=True, help="Store the input byte for byte, even if it is binary or empty.")
 @click.option("--force", is_flag=True, help="Overwrite the secret even if Marathon cannot decrypt its current value.")
 @quiet_option
 @dry_run_option
@@ -56,8 +56,8 @@ def set_(name: str, raw: bool, force: bool, quiet: bool, dry_run: bool, connecti
     Running instances keep the old value until you restart them with `mesosctl app restart`. If that restart fails, the
     secret gets its old value back.
 
-    A value can be binary, and up to 64 KiB long. If it is a single line of text, it is stored as UTF-8, and both the
-    final newline and any byte-order mark are removed. Any other value is stored byte for byte.
+    A value is UTF-8 text of up to 64 KiB. A single line loses its final newline and any byte-order mark. Several lines
+    are stored byte for byte. For a binary value, add --raw.
 
     \b
     Examples:

@@ -42,7 +42,7 @@ def format_file(cluster: Cluster) -> str:
     """Return the content of the file on the hosts, or "" if the inventory has no such certificate."""
     if not cluster.browser_certificate:
         return ""
-    pem = cluster.browser_certificate.reveal().replace("\ufeff", "")
+    pem = cluster.browser_certificate.reveal()
     names = sorted(set(select_browser_hosts(cluster, read_dns_names(pem)).values()))
     return f"names: {' '.join(names)}\n{pem}\n"
 

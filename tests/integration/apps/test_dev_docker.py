@@ -58,7 +58,7 @@ def test_the_commands_bring_secrets_to_a_container_of_a_kept_dev_cluster(docker_
     cluster = dev.start(keep=True)
     at = ("-m", cluster.urls["marathon"])
     assert mesosctl("secret", "set", "store/password", *at, given=PASSWORD + b"\n").returncode == ExitCode.OK
-    assert mesosctl("secret", "set", "store/app.ini", *at, given=CONFIG).returncode == ExitCode.OK
+    assert mesosctl("secret", "set", "store/app.ini", "--raw", *at, given=CONFIG).returncode == ExitCode.OK
     assert mesosctl("secret", "set", "store/other", "-n", *at, given=b"x").returncode == ExitCode.CHANGES_PENDING
     dev.stop(cluster)
 

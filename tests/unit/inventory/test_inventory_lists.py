@@ -103,7 +103,7 @@ def edited(text, old, new=None, *, keep=False):
 )
 def test_an_edited_list_keeps_its_form_and_comments(before, without, replaced, joined, end):
     def inventory(agents):
-        return f"\ufeffmasters: [m]  # é\nslaves:{agents}\nsecure: false\n".replace("\n", end)
+        return f"masters: [m]  # é\nslaves:{agents}\nsecure: false\n".replace("\n", end)
 
     assert edited(inventory(before), "a") == inventory(without)
     assert edited(inventory(before), "a", "x") == inventory(replaced)

@@ -267,17 +267,11 @@ def test_known_hosts(tmp_path: Path) -> None:
     assert KnownHosts(tmp_path / "none").lookup(["a.example"], 22) == ()
 
 
-def test_reads_utf_16_with_a_byte_order_mark() -> None:
-    loaded = read_bytes("name: demo\nhosts: {h: {roles: [agent, master]}}\n".encode("utf-16"), Path("i.yaml"))
-    assert loaded.cluster
-    assert loaded.cluster.name == "demo"
-
-
 @pytest.mark.parametrize(
     ("data", "line", "column", "words"),
     [
-        (b"name: d\xe9mo\n", 1, 8, "UTF-8"),
-        (b"\xff\xfen\0a", 1, 2, "UTF-8"),
+        (b"name: d\xe9mo\n", 1, 1, "UTF-8"),
+        (b"\xff\xfen\0a", 1, 1, "UTF-8"),
         (b"name: demo\nhosts: \0\n", 2, 8, "U+0000"),
         (b"name: demo\n# \x1b[31m\n", 2, 3, "U+001B"),
         ("# é\nname: é\x07".encode(), 2, 8, "U+0007"),

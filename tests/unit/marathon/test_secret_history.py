@@ -99,14 +99,16 @@ def test_the_previous_value_is_encrypted_and_hidden_from_the_last_release() -> N
     assert records.decode_value(records.encode_value(secret.sealed[NAME]), released).data == secret.sealed[NAME].data
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_a_password_is_the_same_in_every_encoding(encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_a_password_is_the_same_with_a_byte_order_mark(encoding: str) -> None:
     assert read_value(io.BytesIO("pässword\r\n".encode(encoding)), raw=False) == ("pässword".encode(), ())
 
 
-def test_a_binary_key_that_begins_like_utf_16_is_kept() -> None:
-    key = b"\xff\xfe" + "鍵鍵鍵鍵鍵鍵鍵".encode("utf-16-le")
-    assert read_value(io.BytesIO(key), raw=False) == (key, ())
+@pytest.mark.parametrize("given", ["pässword\r\n".encode("cp1252"), "a\nb\n".encode("utf-16"), b"\xff\0key\n"])
+def test_what_is_not_utf_8_is_stored_only_on_request(given: bytes) -> None:
+    with pytest.raises(UsageError, match=r"save it as UTF-8\n.* add --raw"):
+        read_value(io.BytesIO(given), raw=False)
+    assert read_value(io.BytesIO(given), raw=True) == (given, ())
 
 
 @pytest.mark.parametrize(
@@ -114,7 +116,6 @@ def test_a_binary_key_that_begins_like_utf_16_is_kept() -> None:
     [
         ("hunter2\u200b\n".encode(), "hunter2\u200b".encode(), "U+200B"),
         ("a\nhunter2\u00a0= 1\n".encode(), None, "line 2"),
-        ("a\nhunter2\n".encode("utf-16"), None, "UTF-16"),
         ("a\nhunter2\n".encode("utf-8-sig"), None, "byte-order mark"),
         (b"a\r\nhunter2\r\n", None, "Windows line endings"),
         (b"hunter2\n\n", None, "empty lines"),

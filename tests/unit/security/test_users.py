@@ -73,7 +73,7 @@ def test_a_user_reaches_every_host_as_a_hash_and_nothing_restarts(mesosctl, host
 
 
 def test_a_chosen_password_gets_a_slow_hash_and_is_not_shown(mesosctl, hosts, monkeypatch):
-    monkeypatch.setattr("sys.stdin", io.StringIO("correct horse battery\n"))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO("correct horse battery\r\n".encode("utf-8-sig"))))
     assert mesosctl("user add ann --level read --password-stdin")["password"] is None
     (hashed,) = people(hosts, "m1")["ann"].hashes
     assert hashed.startswith("pbkdf2-sha256$600000$")
@@ -124,9 +124,9 @@ def test_a_user_is_refused_if_the_inventory_would_defeat_the_level(mesosctl, hos
     assert not hosts.written
 
 
-@pytest.mark.parametrize("password", ["", "short", "correct horse\nbattery staple"])
+@pytest.mark.parametrize("password", [b"", b"short", b"correct horse\nbattery staple", b"corr\xe9ct horse battery"])
 def test_a_chosen_password_must_be_one_long_line(mesosctl, monkeypatch, password):
-    monkeypatch.setattr("sys.stdin", io.StringIO(f"{password}\n"))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(password + b"\n")))
     mesosctl("user add ann --level admin --password-stdin", 64)
     assert not STORE.exists()
 

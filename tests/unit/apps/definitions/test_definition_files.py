@@ -25,7 +25,7 @@ def refusal(folder: Path, data: bytes, name: str = "app.yaml") -> str:
     return str(raised.value).removeprefix(str(folder / name))
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_a_file_from_windows_means_the_same(tmp_path: Path, encoding: str) -> None:
     [app] = loaded(tmp_path, APP.replace("\n", "\r\n").encode(encoding))
     assert (app.body, app.warnings) == ({"id": "/web", "mem": 32, "env": {"CITY": "Köln"}}, ())
@@ -34,8 +34,8 @@ def test_a_file_from_windows_means_the_same(tmp_path: Path, encoding: str) -> No
 @pytest.mark.parametrize(
     ("data", "said"),
     [
-        (APP.encode("latin-1"), ":4:10: cannot be read: it is not UTF-8"),
-        ("id: web\n".encode("utf-16-le"), ": cannot be read: it is binary, or UTF-16 without"),
+        (APP.encode("latin-1"), ":4: cannot be read: it is not UTF-8"),
+        (APP.encode("utf-16"), ":1: cannot be read: it is not UTF-8"),
         (APP.replace("mem: ", "mem:\u00a0").encode(), ":2:5: an invisible character, U+00A0 (no-break space); replace"),
         (APP.replace("  CITY", "\u00a0\u00a0CITY").encode(), ":4:1: an invisible character, U+00A0"),
         (APP.replace("32", "32\u200b").encode(), ":2:8: an invisible character, U+200B (zero width space); delete it"),
