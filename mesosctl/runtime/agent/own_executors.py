@@ -20,8 +20,8 @@ from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.statistics import list_running_executors
 from mesosctl.runtime.http.authentication import Principal
-from mesosctl.runtime.http.local_peers import Endpoint, find_local_peer
 from mesosctl.runtime.process.processes import find_descendants
+from mesosctl.runtime.socket_tables import Endpoint, find_local_peer, list_open_sockets
 
 
 class OwnExecutors:
@@ -43,9 +43,8 @@ class OwnExecutors:
         if other_end is None:
             return None
 
-        socket_link = f"socket:[{other_end.inode}]"
         for executor in list_running_executors(self._agent):
-            if any(socket_link in _list_open_files(pid) for pid in _list_trusted_processes(executor)):
+            if any(other_end.inode in list_open_sockets(pid) for pid in _list_trusted_processes(executor)):
                 framework_id = executor.info.framework_id
                 of_framework = f" of framework {framework_id.value}" if framework_id else ""
                 return Principal(f"executor {executor.id}{of_framework}", executor.container_id)
@@ -99,18 +98,3 @@ def _first_child(pid: int) -> int:
     """Return the pid of a process's first child. Raises IndexError if it has none, and OSError if it is gone."""
     with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as file:
         return int(file.read().split()[0])
-
-
-def _list_open_files(pid: int) -> Iterable[str]:
-    """Return what a process's file descriptors point to, such as `socket:[123]`, or nothing if the process is gone."""
-    folder = f"/proc/{pid}/fd"
-    targets = []
-    try:
-        for name in os.listdir(folder):
-            try:
-                targets.append(os.readlink(f"{folder}/{name}"))
-            except OSError:  # closed in between
-                continue
-    except OSError:
-        pass
-    return targets

@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.listeners import Listener, any_is_bound, describe_listener, find_listeners
+from mesosctl.runtime.agent.listeners import any_is_bound, describe_listener, find_listeners
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.records import ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
@@ -66,7 +66,7 @@ class Withholding:
             return
 
         await asyncio.sleep(_CLOSING_SECONDS)
-        listeners_by_port = await self._find_listeners()
+        listeners_by_port = await asyncio.to_thread(find_listeners, self._ip)
         if not (occupied := ports & listeners_by_port.keys()):
             return
 
@@ -105,17 +105,10 @@ class Withholding:
             if self._agent.master and self._agent.release_claims():
                 self._master.register_again()
             if watched := set(self._withheld_ports):
-                freed = watched - (await self._find_listeners()).keys()
+                freed = watched - (await asyncio.to_thread(find_listeners, self._ip)).keys()
                 self._withheld_ports -= freed
             self._report_if_changed()
             await asyncio.sleep(_WATCH_SECONDS)
-
-    async def _find_listeners(self) -> dict[int, Listener]:
-        try:
-            return await asyncio.to_thread(find_listeners, self._ip)
-        except OSError as error:
-            log.warning("Cannot tell which ports are in use: %s", error)
-            return {}
 
     def _report_if_changed(self) -> None:
         if (withheld := self._compute_withheld()) != self._master.withheld:

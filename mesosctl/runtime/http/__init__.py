@@ -3,7 +3,7 @@
 | module | job |
 | --- | --- |
 | `port`, `server` | Run an application at an address, with or without TLS. |
-| `connections`, `local_peers` | Limit unauthenticated connections, and find the local user who opened one. |
+| `connections` | Limits unauthenticated connections. |
 | `routing`, `authentication`, `credentials`, `browsers` | Find the handler for a request, and check who sent it. |
 | `logins`, `public`, `audit` | Check passwords, list the routes that need none, and log changes and refusals. |
 | `delegation` | Lets the master forward a user's request to an agent without the user's password. |

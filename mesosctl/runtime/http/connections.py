@@ -25,9 +25,9 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from mesosctl.runtime.flags.base import Flags
-from mesosctl.runtime.http.local_peers import Endpoint, find_local_peer
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.runtime.socket_tables import Endpoint, find_local_peer
 
 log = logging.getLogger(__name__)
 

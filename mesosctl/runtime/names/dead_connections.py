@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from mesosctl.runtime.balancing.haproxy import Haproxy
+from mesosctl.runtime.socket_tables import read_tables
 
 log = logging.getLogger(__name__)
 
@@ -62,7 +63,7 @@ class DeadConnections:
             if retries == previous_retries and not self._silences and round_number % _ROUNDS_PER_READING:
                 continue
 
-            table = await asyncio.to_thread(_read_socket_table)
+            table = await asyncio.to_thread(read_tables, "/proc/thread-self/net")
             if sockets := self.find_dead_sockets(table, time.monotonic()):
                 await self._close_sessions(sockets)
 
@@ -120,9 +121,3 @@ def _read_retry_counters() -> list[str]:
     lines = [line for line in text.splitlines() if line.startswith("Tcp")]
     counters = zip(" ".join(lines[::2]).split(), " ".join(lines[1::2]).split(), strict=False)
     return [value for name, value in counters if name in _RETRY_COUNTERS]
-
-
-def _read_socket_table() -> str:
-    # tcp6 is missing if IPv6 is switched off.
-    tables = (Path("/proc/thread-self/net", name) for name in ("tcp", "tcp6"))
-    return "".join(table.read_text() for table in tables if table.exists())

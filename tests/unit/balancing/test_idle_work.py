@@ -25,7 +25,7 @@ def run_hundred_rounds(loop, monkeypatch):
 )
 def test_sockets_are_read_often_only_while_packets_are_unanswered(retries, table, readings, monkeypatch):
     monkeypatch.setattr(dead_connections, "_read_retry_counters", Mock(side_effect=retries))
-    monkeypatch.setattr(dead_connections, "_read_socket_table", read := Mock(return_value=table))
+    monkeypatch.setattr(dead_connections, "read_tables", read := Mock(return_value=table))
     run_hundred_rounds(dead_connections.DeadConnections(Mock()).watch(), monkeypatch)
     assert len(read.call_args_list) == readings
 

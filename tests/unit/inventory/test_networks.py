@@ -18,7 +18,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.runtime.http.local_peers import find_local_peer
+from mesosctl.runtime.socket_tables import find_local_peer
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.docker import bridge
 from mesosctl.transport.configuration.endpoint import Endpoints

@@ -15,8 +15,8 @@ from aiohttp import web
 from mesosctl.runtime.daemon import PrintableFormatter
 from mesosctl.runtime.http import connections
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections, lift_connection_limits
-from mesosctl.runtime.http.local_peers import find_local_peer
 from mesosctl.runtime.http.server import create_application, serve
+from mesosctl.runtime.socket_tables import find_local_peer
 
 Client = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 LOGIN, PUBLIC = (b"GET /%s HTTP/1.1\r\nHost: h\r\n\r\n" % path for path in (b"login", b"public"))
