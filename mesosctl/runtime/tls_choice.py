@@ -8,12 +8,12 @@ Keep this module and its imports small, because the executor of every task loads
 
 from __future__ import annotations
 
-import asyncio
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 
+from mesosctl.runtime import raw_http
 from mesosctl.runtime.tls import Client, get_unverified_client
 
 PROBE_TIMEOUT_SECONDS = 5.0
@@ -108,17 +108,10 @@ async def accepts_plain(host: str, port: int) -> bool:
 
 async def _fetch_first_byte(host: str, port: int, request: bytes) -> bytes:
     """Send a request to a server, and return the first byte of its answer, or b"" if it does not answer."""
-    async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
-        reader, writer = await asyncio.open_connection(host, port)
-
-    try:
-        async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
-            writer.write(request)
-            return await reader.read(1)
-    except OSError:
-        return b""
-    finally:
-        writer.close()
+    answer = await raw_http.exchange(
+        (host, port), request, enough=1, connect_seconds=PROBE_TIMEOUT_SECONDS, answer_seconds=PROBE_TIMEOUT_SECONDS
+    )
+    return (answer or b"")[:1]
 
 
 @cache

@@ -23,6 +23,7 @@ from urllib.parse import quote
 import aiohttp
 import msgspec
 
+from mesosctl.runtime import raw_http
 from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo, ImageSummary, decode, decode_each
 
 Json = dict[str, Any]
@@ -325,8 +326,7 @@ class Engine:
                 reader, writer = await asyncio.open_unix_connection(self._socket)
                 close_on_failure.callback(writer.close)
                 writer.write(request.encode())
-                response_head = await reader.readuntil(b"\r\n\r\n")
-                status = int(response_head.split()[1])  # from "HTTP/1.1 STATUS …"
+                status, _ = await raw_http.read_head(reader)
                 if status >= _BAD_REQUEST:
                     raise EngineError(_parse_error_message(await reader.readline()), status)
                 close_on_failure.pop_all()

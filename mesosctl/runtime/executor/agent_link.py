@@ -26,6 +26,7 @@ from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.errors import RecordError
 from mesosctl.runtime.protocol.executor import Call, Event
 from mesosctl.runtime.protocol.recordio import RecordDecoder
+from mesosctl.runtime.raw_http import read_head
 from mesosctl.runtime.tls import load_client_tls
 from mesosctl.runtime.tls_choice import TlsChoice
 
@@ -295,29 +296,14 @@ class AgentConnection:
         return headers
 
 
-async def read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
-    """Read the status and the headers of an HTTP response. The header names are returned in lower case."""
-    status_line = await _read_line(reader)  # such as "HTTP/1.1 200 OK"
-    status = int(status_line.split(" ")[1])
-    headers = {}
-    while line := await _read_line(reader):
-        name, _, value = line.partition(":")
-        headers[name.lower()] = value.strip()
-    return status, headers
-
-
 async def read_chunks(reader: asyncio.StreamReader) -> AsyncGenerator[bytes, None]:
     """Yield the data of each chunk of a chunked HTTP body.
 
     A chunk consists of a line with its size in hexadecimal, the data, and CRLF.
     """
-    while size := int((await _read_line(reader)).partition(";")[0], 16):
+    while size := int((await reader.readuntil(b"\r\n")).partition(b";")[0], 16):
         yield await reader.readexactly(size)
         await reader.readexactly(2)
-
-
-async def _read_line(reader: asyncio.StreamReader) -> str:
-    return (await reader.readuntil(b"\r\n"))[:-2].decode("latin-1")
 
 
 TOKEN_VARIABLE = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"

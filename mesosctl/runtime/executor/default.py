@@ -19,7 +19,7 @@ from signal import SIGTERM
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import LoopClock
-from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, log, read_chunks, read_head
+from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, log, read_chunks
 from mesosctl.runtime.executor.checks.probes import IndirectProber
 from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.default_core import DefaultExecutor
@@ -31,6 +31,7 @@ from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import TaskInfo
+from mesosctl.runtime.raw_http import read_head
 from mesosctl.runtime.sandbox_files import directory_in_sandbox
 from mesosctl.runtime.task_labels import STOPS_PARENTS_FIRST, label_value
 

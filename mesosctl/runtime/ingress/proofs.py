@@ -11,13 +11,13 @@ import asyncio
 import contextlib
 import functools
 import hashlib
-import re
 import ssl
 from enum import StrEnum
 from typing import NamedTuple
 
 import msgspec
 
+from mesosctl.runtime import raw_http
 from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
 from mesosctl.shared import client_tls
 from mesosctl.shared.marathon_model.answers.serving import route_key
@@ -207,22 +207,21 @@ async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | N
 async def _send_probe(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _ProbeResponse:
     """Send one probe to HAProxy at `port`, and return its response. Raises OSError if HAProxy does not respond."""
     tls, server_name = (get_probe_tls_context(), name.host) if port == served.ports.https else (None, None)
-    request_lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
+    request = raw_http.format_request(
+        "OPTIONS", name.path, {"Host": name.host, PROBE_HEADER: f"{depth}-{served.token}"}
+    )
 
     async with asyncio.timeout(_ANSWER_SECONDS):
         reader, writer = await asyncio.open_connection(served.address, port, ssl=tls, server_hostname=server_name)
         with contextlib.closing(writer):
             certificate = writer.get_extra_info("ssl_object").getpeercert(binary_form=True) if tls else b""
-            writer.write("".join(f"{line}\r\n" for line in (*request_lines, "connection: close", "")).encode())
+            writer.write(request)
             try:
-                head = (await reader.readuntil(b"\r\n\r\n")).decode(errors="replace")
-            except (asyncio.IncompleteReadError, asyncio.LimitOverrunError):
-                head = ""
+                status, headers = await raw_http.read_head(reader)
+            except (EOFError, ValueError):
+                raise ConnectionError("no answer in HTTP") from None
 
-    if not (status := re.match(r"HTTP/1\.[01] (\d{3})", head)):
-        raise ConnectionError("no answer in HTTP")
-    route = re.search(rf"(?im)^{ROUTE_HEADER}: (\S+)", head)
-    return _ProbeResponse(int(status[1]), route[1] if route else "", hashlib.sha256(certificate).hexdigest())
+    return _ProbeResponse(status, headers.get(ROUTE_HEADER, ""), hashlib.sha256(certificate).hexdigest())
 
 
 @functools.cache

@@ -8,11 +8,11 @@ accepts the connection passes, even if it then answers slowly or not at all.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 import re
 from typing import NamedTuple
 
+from mesosctl.runtime import raw_http
 from mesosctl.runtime.ingress.proofs import get_probe_tls_context
 
 TaskAddress = tuple[str, int]
@@ -67,10 +67,8 @@ async def _find_http1_error(contact: TaskContact) -> str | None:
     An app may refuse or drop this particular test request, so a bad response alone is not an error. After a bad
     response, the task is tried with TLS and with HTTP/2. An error is returned only if one of those works.
     """
-    request = (
-        f"OPTIONS / HTTP/1.1\r\nHost: {contact.host_name}\r\nUser-Agent: mesos-ingress\r\nConnection: close\r\n\r\n"
-    )
-    answer = await _exchange(contact.address, request.encode(), enough=_MAX_READ_BYTES)
+    request = raw_http.format_request("OPTIONS", "/", {"Host": contact.host_name, "User-Agent": "mesos-ingress"})
+    answer = await _exchange(contact.address, request, enough=_MAX_READ_BYTES)
     if answer is None or _USUAL_HTTP1_ANSWER.match(answer):
         return None
 
@@ -84,25 +82,9 @@ async def _find_http1_error(contact: TaskContact) -> str | None:
 
 
 async def _exchange(address: TaskAddress, message: bytes, *, enough: int) -> bytes | None:
-    """Send `message`, and read the reply until it has `enough` bytes, the connection is closed, or time is up.
-
-    Returns None if the task stays silent until the timeout. Raises OSError if the connection cannot be opened.
-    """
-    async with asyncio.timeout(_CONNECT_SECONDS):
-        reader, writer = await asyncio.open_connection(*address)
-
-    answer = b""
-    with contextlib.closing(writer):
-        writer.write(message)
-        try:
-            async with asyncio.timeout(_ANSWER_SECONDS):
-                while len(answer) < enough and (part := await reader.read(_MAX_READ_BYTES)):
-                    answer += part
-        except TimeoutError:
-            return answer or None
-        except OSError:
-            return answer
-    return answer
+    return await raw_http.exchange(
+        address, message, enough=enough, connect_seconds=_CONNECT_SECONDS, answer_seconds=_ANSWER_SECONDS
+    )
 
 
 async def _speaks_tls(contact: TaskContact) -> bool:

@@ -23,6 +23,7 @@ LAYERS = (
         "probe_names",
         "prometheus",
         "protocol",
+        "raw_http",
         "rights",
         "stored_data",
         "timings",

@@ -11,8 +11,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import closing
 from urllib.parse import urljoin, urlsplit
 
+from mesosctl.runtime import raw_http
 from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.executor.checks.targets import (
     CancelAttempt,
@@ -169,7 +171,8 @@ async def fetch_http_status(url: str, host_name: str | None = None) -> int:
     replaces the URL's host in the Host header. Raises OSError, EOFError or ValueError if there is no valid response.
     """
     for _ in range(MAX_REDIRECTIONS + 1):
-        status, location = await _request_status(url, host_name)
+        status, headers = await _request_head(url, host_name)
+        location = headers.get("location")
         next_url = _resolve_redirect(url, location, host_name) if location and status in _REDIRECTS else None
         if next_url is None:
             return status
@@ -196,8 +199,8 @@ def _resolve_redirect(url: str, location: str, host_name: str | None) -> str | N
     return target._replace(netloc=requested.netloc).geturl()
 
 
-async def _request_status(url: str, host_name: str | None) -> tuple[int, str | None]:
-    """Send one GET request, and return the response's status and its Location header, if any. The body is not read."""
+async def _request_head(url: str, host_name: str | None) -> raw_http.ResponseHead:
+    """Send one GET request, and return the response's status and headers. The body is not read."""
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or parts.hostname is None:
         raise ValueError(f"Cannot request '{url}'")
@@ -206,25 +209,10 @@ async def _request_status(url: str, host_name: str | None) -> tuple[int, str | N
     tls_name = (host_name or parts.hostname) if is_https else None
     reader, writer = await _connect(parts.hostname, parts.port or (443 if is_https else 80), tls_name)
 
-    try:
+    with closing(writer):
         path = f"{parts.path or '/'}{'?' + parts.query if parts.query else ''}"
         if any(character.isspace() for character in path):
             raise ValueError(f"The path '{path}' has spaces")
-        writer.write(
-            f"GET {path} HTTP/1.1\r\nHost: {host_name or parts.netloc}\r\nUser-Agent: mesos-executor\r\nAccept: */*\r\n"
-            "Connection: close\r\n\r\n".encode()
-        )
-        try:
-            head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1")
-        except asyncio.LimitOverrunError:
-            raise ValueError("The response headers are too long") from None
-    finally:
-        writer.close()
-
-    status_line, *lines = head.split("\r\n")
-    version, _, rest = status_line.partition(" ")
-    if not version.startswith("HTTP/"):
-        raise ValueError("The response is not HTTP")
-    headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
-    # The rest of the status line begins with the three digits of the status.
-    return int(rest[:3]), headers.get("location")
+        headers = {"Host": host_name or parts.netloc, "User-Agent": "mesos-executor", "Accept": "*/*"}
+        writer.write(raw_http.format_request("GET", path, headers))
+        return await raw_http.read_head(reader)
