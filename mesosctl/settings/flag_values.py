@@ -23,10 +23,10 @@ from typing import Any
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Boolean, Choice, Free, ScalarKind, Text, Wrong
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
+from mesosctl.shared.durations import MESOS_UNITS, parse_mesos_duration
 
-UNITS = ("ns", "us", "ms", "secs", "mins", "hrs", "days", "weeks")
 _UNIT_SPELLINGS = {
-    **{unit: unit for unit in UNITS},
+    **{unit: unit for unit in MESOS_UNITS},
     **dict.fromkeys(("s", "sec", "second", "seconds"), "secs"),
     **dict.fromkeys(("m", "min", "minute", "minutes"), "mins"),
     **dict.fromkeys(("h", "hr", "hour", "hours"), "hrs"),
@@ -36,17 +36,12 @@ _UNIT_SPELLINGS = {
 """Mesos' unit for each common spelling."""
 _COMMON_DURATION = rf"([0-9]*\.?[0-9]+) *({'|'.join(_UNIT_SPELLINGS)})"
 _PERIODS = {"hourly": "1hrs", "daily": "24hrs", "weekly": "7days"}
-_DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(UNITS)})"
-_SECONDS_PER_UNIT = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), strict=True))
+_DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(MESOS_UNITS)})"
 
 
 def parse_duration_seconds(text: str) -> float | None:
     """Return the number of seconds in a duration such as `15mins`, or None for any other text."""
-    match = re.fullmatch(_DURATION, text)
-    if not match:
-        return None
-    unit = match[1]
-    return float(text.removesuffix(unit)) * _SECONDS_PER_UNIT[unit]
+    return parse_mesos_duration(text) if re.fullmatch(_DURATION, text) else None
 
 
 def _respell_duration(text: str) -> str:
@@ -59,7 +54,7 @@ class _MesosDuration(Text):
     """A duration in Mesos' syntax. For a near miss such as `15s`, the error suggests `15secs`."""
 
     def __init__(self, expected: str = "", pattern: str = _DURATION) -> None:
-        super().__init__(expected or f"a duration such as 15secs, in {', '.join(UNITS)}", pattern)
+        super().__init__(expected or f"a duration such as 15secs, in {', '.join(MESOS_UNITS)}", pattern)
 
     def parse(self, text: str) -> Any:
         if re.fullmatch(self.pattern, text):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,7 +13,6 @@ MAX_LISTED_NAMES = 5
 
 _SPACES = "\u00a0\u2000-\u200a\u202f\u205f\u3000"
 _ZERO_WIDTH = "\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2064\u2066-\u2069\ufeff"
-_TIME_UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
 _HOST_COUNT_WIDTH = 16
 """The characters that `host_list` reserves for an ending such as ` … (120 hosts)`."""
 
@@ -113,21 +111,6 @@ def quoted_if_unprintable(name: str) -> str:
 def bracket_ipv6(address: str) -> str:
     """Return an address to which `:port` can be appended. An IPv6 address is put in brackets."""
     return f"[{address}]" if ":" in address else address
-
-
-def format_duration(seconds: float, *, tenths: bool = False) -> str:
-    """Return a duration rounded to at most two units, such as `3 s`, `1 min 40 s`, `2 h 5 min` or `7 d`.
-
-    With `tenths`, a duration of less than a minute has one decimal, as in `3.2 s`.
-    """
-    seconds = max(seconds, 0)
-    if tenths and round(seconds, 1) < 60:
-        return f"{seconds:.1f} s"
-    for (large_size, large_unit), (small_size, small_unit) in pairwise(_TIME_UNITS):
-        if round(seconds) >= large_size:
-            large, small = divmod(round(seconds / small_size), large_size // small_size)
-            return f"{large} {large_unit} {small} {small_unit}" if small else f"{large} {large_unit}"
-    return f"{round(seconds)} s"
 
 
 def plural(count: int, word: str) -> str:

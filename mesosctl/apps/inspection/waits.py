@@ -7,10 +7,10 @@ from collections.abc import Callable, Mapping
 
 from mesosctl.apps.inspection.waiting import Snapshot, WaitGoal
 from mesosctl.clients.state import AppState
+from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, SymptomKind, WaitsFor
 from mesosctl.shared.marathon_model.answers.serving import UrlState
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import format_duration
 
 
 @frozen(kw_only=True)

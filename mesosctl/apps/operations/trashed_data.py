@@ -29,8 +29,8 @@ from mesosctl.clients.residents import Residents, ResidentTimeout
 from mesosctl.clients.trash import StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Role
+from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model.answers.verdict import Finding
-from mesosctl.support.text import format_duration
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.transport.http import server_time
 

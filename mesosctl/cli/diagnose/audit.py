@@ -30,7 +30,8 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.report import Report
-from mesosctl.support.text import format_duration, host_list
+from mesosctl.shared.durations import format_duration
+from mesosctl.support.text import host_list
 from mesosctl.tasks.mesos import logins
 
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")

@@ -25,7 +25,7 @@ from mesosctl.apps.inspection.overview import (
 from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.screen import echo, render
-from mesosctl.support.text import format_duration
+from mesosctl.shared.durations import format_duration
 from mesosctl.transport.http import server_time
 
 UNKNOWN = "?"

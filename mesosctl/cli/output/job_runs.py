@@ -20,8 +20,8 @@ from mesosctl.cli.common import print_table
 from mesosctl.cli.screen import Fields, echo, echo_task_output, format_yaml, show_would_change
 from mesosctl.cli.view import MarathonView
 from mesosctl.errors import ExitCode, MesosctlError
+from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
-from mesosctl.support.text import format_duration
 
 _STATE_WORDS: Mapping[str, str] = {
     RunState.INITIAL: "waiting",

@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 
 from mesosctl.cli.output.phrases import format_on_hosts
 from mesosctl.model.report import HostFailure, Result, Status
-from mesosctl.support.text import format_duration
+from mesosctl.shared.durations import format_duration
 from mesosctl.tasks.purposes import OUTCOME_BY_STAGE
 
 

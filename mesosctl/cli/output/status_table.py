@@ -24,7 +24,8 @@ from mesosctl.inspection.status import control_machine
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, merge_problems
-from mesosctl.support.text import format_duration, host_list, host_ranges, list_some, plural
+from mesosctl.shared.durations import format_duration
+from mesosctl.support.text import host_list, host_ranges, list_some, plural
 from mesosctl.tasks.components import COMPONENTS, find_open_ports
 from mesosctl.tasks.status import Description, HostStatus, RoleState, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember

@@ -32,7 +32,8 @@ from mesosctl.cli.screen import echo, render, screen
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Status
 from mesosctl.operations.runner import CONTINUE
-from mesosctl.support.text import format_duration, host_list, plural
+from mesosctl.shared.durations import format_duration
+from mesosctl.support.text import host_list, plural
 
 _UNLIMITED_HEIGHT = 100_000
 """The height that is assumed if the output is not a terminal."""

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING
 import click
 
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
-from mesosctl.support.text import format_duration, host_list, plural, printable
+from mesosctl.shared.durations import format_duration
+from mesosctl.support.text import host_list, plural, printable
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import DeletedEntry, Holdings, StoredVolume

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from mesosctl.support.text import format_duration
+from mesosctl.shared.durations import format_duration
 from mesosctl.transport.http import server_time
 
 

@@ -57,7 +57,8 @@ from mesosctl.operations.storage.volumes import (
     RestoreVolume,
     require_all_agents_answered,
 )
-from mesosctl.support.text import format_duration, host_list, printable
+from mesosctl.shared.durations import format_duration
+from mesosctl.support.text import host_list, printable
 from mesosctl.transport.http import server_time
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import format_duration
+from mesosctl.shared.durations import format_duration
 
 CLOCK_SKEW = "clock-skew"
 OWN_CLOCK_SECONDS = 60

@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.engine import probe
 from mesosctl.engine.run import Run
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import format_duration
+from mesosctl.shared.durations import format_duration
 from mesosctl.tasks.monitoring import last_backup
 
 

@@ -12,7 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.settings.flag_values import parse_duration_seconds
-from mesosctl.support.text import format_duration, host_list, plural
+from mesosctl.shared.durations import format_duration
+from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.mesos.patience import FOREVER_SECONDS
 from mesosctl.tasks.status import majority
 

@@ -44,7 +44,6 @@ from mesosctl.runtime.agent.volumes import is_volume, volume_key, without_volume
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.protocol import executor as api
 from mesosctl.runtime.protocol.basics import AgentID, ContainerID, FrameworkID, Labels, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
@@ -53,6 +52,7 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources, enlarge_to_cover, strip_claims
 from mesosctl.runtime.version import VERSION
+from mesosctl.shared.durations import format_mesos_duration
 
 log = logging.getLogger(__name__)
 
@@ -650,7 +650,7 @@ class Agent:
         self.registry.retire_if_done(framework, executor)
 
     def _registration_timed_out(self, executor: ExecutorRecord) -> None:
-        text = f"Executor did not register within {format_duration(self._settings.registration_timeout)}"
+        text = f"Executor did not register within {format_mesos_duration(self._settings.registration_timeout)}"
         if executor.download:
             text += f" (executor_registration_timeout): the download of {executor.download} had not finished"
         self._destroy(executor, Ending(Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT, text))
@@ -660,7 +660,7 @@ class Agent:
             self._wait_for_certificate(executor)
             return
 
-        text = f"Executor did not reregister within {format_duration(self._settings.reregistration_timeout)}"
+        text = f"Executor did not reregister within {format_mesos_duration(self._settings.reregistration_timeout)}"
         self._destroy(executor, Ending(Reason.REASON_EXECUTOR_REREGISTRATION_TIMEOUT, text))
 
     def _wait_for_certificate(self, executor: ExecutorRecord) -> None:

@@ -20,12 +20,12 @@ from mesosctl.runtime.agent.tokens import Tokens, get_agent_process_name
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.executor.agent_link import HOSTNAME_VARIABLE, TLS_FILE_VARIABLE, TOKEN_VARIABLE
-from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.process.task_process import with_environment
 from mesosctl.runtime.process.user import user_variables
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.tls import CA_FILE, executor_variables
+from mesosctl.shared.durations import format_mesos_duration
 
 log = logging.getLogger(__name__)
 
@@ -116,7 +116,7 @@ def make_executor_environment(
         "MESOS_SANDBOX": executor.directory,
         "MESOS_CONTAINER_IP": agent.ip,
         "MESOS_CHECKPOINT": "1" if framework.checkpoint else "0",
-        "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD": format_duration(grace_seconds),
+        "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD": format_mesos_duration(grace_seconds),
         "MESOS_HTTP_COMMAND_EXECUTOR": "1" if executor.is_command else "0",
         "LIBPROCESS_IP": agent.ip,
         "LIBPROCESS_PORT": "0",
@@ -124,8 +124,8 @@ def make_executor_environment(
 
     if framework.checkpoint:
         from_agent |= {
-            "MESOS_RECOVERY_TIMEOUT": format_duration(recovery_timeout),
-            "MESOS_SUBSCRIPTION_BACKOFF_MAX": format_duration(subscription_backoff_max),
+            "MESOS_RECOVERY_TIMEOUT": format_mesos_duration(recovery_timeout),
+            "MESOS_SUBSCRIPTION_BACKOFF_MAX": format_mesos_duration(subscription_backoff_max),
         }
     if agent.tokens:
         from_agent[TOKEN_VARIABLE] = agent.tokens.issue_token(

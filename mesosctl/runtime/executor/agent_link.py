@@ -20,7 +20,6 @@ import msgspec
 
 from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.executor.task_life import Identity
-from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.errors import RecordError
@@ -29,6 +28,7 @@ from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.raw_http import read_head
 from mesosctl.runtime.tls import load_client_tls
 from mesosctl.runtime.tls_choice import TlsChoice
+from mesosctl.shared.durations import parse_mesos_duration
 
 _STDERR = 2
 _MAX_BACKOFF_SECONDS = 1.0
@@ -77,12 +77,12 @@ class AgentLink:
         self.identity = Identity(
             FrameworkID(environment["MESOS_FRAMEWORK_ID"]), ExecutorID(environment["MESOS_EXECUTOR_ID"])
         )
-        self.shutdown_grace_seconds = parse_duration(environment["MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD"])
+        self.shutdown_grace_seconds = parse_mesos_duration(environment["MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD"])
 
         self._connection = AgentConnection(self.endpoint)
         self._uses_checkpointing = environment["MESOS_CHECKPOINT"] == "1"
-        self._recovery_seconds = parse_duration(environment.get("MESOS_RECOVERY_TIMEOUT", "15mins"))
-        max_backoff = parse_duration(environment.get("MESOS_SUBSCRIPTION_BACKOFF_MAX", "1secs"))
+        self._recovery_seconds = parse_mesos_duration(environment.get("MESOS_RECOVERY_TIMEOUT", "15mins"))
+        max_backoff = parse_mesos_duration(environment.get("MESOS_SUBSCRIPTION_BACKOFF_MAX", "1secs"))
         self._backoff_seconds = min(max_backoff / 2, _MAX_BACKOFF_SECONDS)
 
         self._call_queue: asyncio.Queue[Call] = asyncio.Queue()

@@ -15,6 +15,7 @@ import msgspec
 from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.runtime.protocol.codec import decode, encode
+from mesosctl.shared.durations import format_mesos_duration, parse_mesos_duration
 from mesosctl.shared.limits import InputLimit, ServerLimits, parse_limits
 
 T = TypeVar("T")
@@ -34,35 +35,9 @@ class FlagKind(msgspec.Struct, Generic[T], frozen=True):
     from_file: bool = True
 
 
-_DURATION_UNITS = {
-    "weeks": 604_800_000_000_000,
-    "days": 86_400_000_000_000,
-    "hrs": 3_600_000_000_000,
-    "mins": 60_000_000_000,
-    "secs": 1_000_000_000,
-    "ms": 1_000_000,
-    "us": 1_000,
-    "ns": 1,
-}
-"""The length of each unit in nanoseconds, largest first."""
 _SIZE_UNITS = {"TB": 2**40, "GB": 2**30, "MB": 2**20, "KB": 2**10, "B": 1}
 _QUANTITY = re.compile(r"([+-]?[0-9]*\.?[0-9]+)([a-zA-Z]+)")
-"""Matches a quantity such as "10mins". Group 1 is the number, and group 2 is the unit."""
-
-
-def parse_duration(text: str) -> float:
-    """Parse "1.5hrs", "10secs", "500ms" and so on into seconds. Raises ValueError."""
-    match = _QUANTITY.fullmatch(text.strip())
-    if not match:
-        raise ValueError(f"Invalid duration '{text}'")
-    if match[2] not in _DURATION_UNITS:
-        raise ValueError(f"Unknown duration unit '{match[2]}'")
-    return float(match[1]) * _DURATION_UNITS[match[2]] / 1e9
-
-
-def format_duration(seconds: float) -> str:
-    """Write a duration in the largest unit that gives a whole number: 600 is "10mins", 90 is "90secs"."""
-    return _format_in_largest_unit(round(seconds * 1e9), _DURATION_UNITS, "ns")
+"""Matches a quantity such as "32MB". Group 1 is the number, and group 2 is the unit."""
 
 
 def parse_size(text: str) -> int:
@@ -79,13 +54,16 @@ def parse_size(text: str) -> int:
 
 def format_size(size: int) -> str:
     """Write a size in the largest unit that gives a whole number."""
-    return _format_in_largest_unit(size, _SIZE_UNITS, "B")
+    for unit, unit_size in _SIZE_UNITS.items():
+        if size and size % unit_size == 0:
+            return f"{size // unit_size}{unit}"
+    return "0B"
 
 
 def parse_rate(text: str) -> float:
     """Parse a rate such as "1/10mins" or "3/1secs" into the seconds between two events. Raises ValueError."""
     number, slash, duration = text.partition("/")
-    seconds = parse_duration(duration) if slash else 0.0
+    seconds = parse_mesos_duration(duration) if slash else 0.0
     if not number.strip().isdecimal() or int(number) == 0 or seconds <= 0:
         raise ValueError(f"Expecting a rate as number/duration (e.g., 1/10mins), not '{text}'")
     return seconds / int(number)
@@ -97,14 +75,6 @@ def parse_percentage(text: str) -> float:
     if not match or float(match[1]) > 100:
         raise ValueError(f"Expecting a percentage (e.g., 95%), not '{text}'")
     return float(match[1]) / 100
-
-
-def _format_in_largest_unit(amount: int, units: dict[str, int], smallest: str) -> str:
-    """Format `amount` in the first of `units` that divides it. Zero is written with the unit `smallest`."""
-    for unit, unit_size in units.items():
-        if amount and amount % unit_size == 0:
-            return f"{amount // unit_size}{unit}"
-    return f"0{smallest}"
 
 
 def _read_switch(text: str) -> bool:
@@ -171,10 +141,10 @@ NUMBER: FlagKind[float] = FlagKind(_read_number, lambda value: f"{value:g}")
 SWITCH: FlagKind[bool] = FlagKind(_read_switch, lambda value: "true" if value else "false", is_switch=True)
 IGNORED_SWITCH: FlagKind[str] = FlagKind(str, str, is_switch=True)
 """The type of a boolean flag that is accepted but ignored. Its text is not parsed, and is shown as it was written."""
-RATE: FlagKind[float] = FlagKind(parse_rate, lambda seconds: f"1/{format_duration(seconds)}")
+RATE: FlagKind[float] = FlagKind(parse_rate, lambda seconds: f"1/{format_mesos_duration(seconds)}")
 """A rate such as "1/10mins". The value is the number of seconds between one event and the next."""
 PERCENTAGE: FlagKind[float] = FlagKind(parse_percentage, lambda share: f"{share * 100:g}%")
-DURATION: FlagKind[float] = FlagKind(parse_duration, format_duration)
+DURATION: FlagKind[float] = FlagKind(parse_mesos_duration, format_mesos_duration)
 """A duration such as "10mins". The value is in seconds."""
 SIZE: FlagKind[int] = FlagKind(parse_size, format_size)
 """A size such as "32MB". The value is in bytes."""

@@ -12,7 +12,6 @@ from inspect import isawaitable
 from aiohttp import hdrs, web
 
 from mesosctl.runtime import prometheus
-from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.http.answers import (
     body_response,
     empty_response,
@@ -30,6 +29,7 @@ from mesosctl.runtime.http.routing import routing_table_route
 from mesosctl.runtime.http.system import system_stats
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.version import describe_version
+from mesosctl.shared.durations import parse_mesos_duration
 
 _VALID_LOG_LEVELS = frozenset(str(level) for level in range(MAX_LEVEL + 1))
 _LONGEST_SECONDS = 2**63 / 1e9
@@ -133,7 +133,7 @@ def _toggle_log_level(log_level: LogLevel, request: web.Request) -> web.Response
 def _parse_query_duration(text: str, name: str) -> float:
     """Parse the query parameter `name` as a duration, into seconds. Raises Refusal (400) if it is not valid."""
     try:
-        seconds = parse_duration(text)
+        seconds = parse_mesos_duration(text)
     except ValueError as error:
         raise Refusal(400, f"Failed to parse {name}: {error}.\n") from None
     if abs(seconds) >= _LONGEST_SECONDS:

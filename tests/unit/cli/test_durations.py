@@ -2,7 +2,7 @@
 
 import pytest
 
-from mesosctl.support.text import format_duration
+from mesosctl.shared.durations import format_duration
 
 
 @pytest.mark.parametrize(

@@ -36,7 +36,7 @@ def test_an_app_without_trouble_has_no_cause() -> None:
 
 def test_a_crash_loop_has_count_exit_status_and_next_start() -> None:
     world = crash_loop(8)
-    assert told(world) == ("failing", "crash", "crashed 8 times in 2 min, exit status 3, next start in 12 s")
+    assert told(world) == ("failing", "crash", "crashed 8 times in 2 min 55 s, exit status 3, next start in 12 s")
     failing = msgspec.to_builtins(diagnosis(world))["failing"]
     assert [failing[key] for key in ("crashes", "exitStatus", "nextStartSeconds", "host")] == [8, 3, 12, "a1"]
 
@@ -91,7 +91,8 @@ def crashed_and_then_unhealthy() -> World:
 
 
 def test_ends_of_different_kinds_are_not_all_counted_as_the_last_kind() -> None:
-    message = "failed 2 times in 72 s in different ways, last killed as unhealthy on a1: No answer, next start in 12 s"
+    message = "failed 2 times in 1 min 12 s in different ways, last killed as unhealthy on a1: "
+    message += "No answer, next start in 12 s"
     assert told(crashed_and_then_unhealthy()) == ("failing", "health-check", message)
 
 
@@ -187,7 +188,7 @@ def test_a_launch_that_fails_or_hangs_names_the_agent() -> None:
     (task,) = world.offer("a2")
     world.status(task.task_id.value, TaskState.TASK_STARTING)
     world.clock.advance(110)
-    assert told(world)[2] == "failed to launch 2 times in 2 min, last on a2: not running after 60 s"
+    assert told(world)[2] == "failed to launch 2 times in 2 min 2 s, last on a2: not running after 60 s"
 
 
 @pytest.mark.parametrize(

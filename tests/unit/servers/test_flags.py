@@ -24,15 +24,14 @@ from mesosctl.runtime.flags.kinds import (
     SECRET_TEXT,
     TEXT,
     ZOOKEEPER,
-    format_duration,
     format_size,
-    parse_duration,
     parse_size,
 )
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, KINDS, find_unsupported_flags, load_mesos_flags
 from mesosctl.settings.flags import AGENT_FLAG, MASTER_FLAG
+from mesosctl.shared.durations import format_mesos_duration, parse_mesos_duration
 
 RECORDED = Path(__file__).parents[2] / "golden" / "mesos" / "endpoints"
 REQUIRED = ["--master=127.0.0.1:5050", "--work_dir=/var/lib/mesos"]
@@ -135,8 +134,8 @@ def test_value_from_a_file(tmp_path: Path) -> None:
     ],
 )
 def test_durations_are_parsed_and_formatted(text: str, seconds: float, written: str) -> None:
-    assert parse_duration(text) == seconds
-    assert format_duration(seconds) == written
+    assert parse_mesos_duration(text) == seconds
+    assert format_mesos_duration(seconds) == written
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("1/10mins", 600.0), ("4/1secs", 0.25), (" 2 /1mins", 30.0)])

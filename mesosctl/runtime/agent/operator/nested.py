@@ -34,7 +34,6 @@ from mesosctl.runtime.agent.operator.context import (
 from mesosctl.runtime.agent.records import LaunchError, app_of
 from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.container_info import runs_in_docker
-from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.audit import amend_audit_entry, log_now
 from mesosctl.runtime.protocol.agent import Call, ProcessIO, Response
@@ -44,6 +43,7 @@ from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.resources import Resources, ResourcesError
+from mesosctl.shared.durations import parse_mesos_duration
 
 if TYPE_CHECKING:
     from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
@@ -297,7 +297,7 @@ async def _send_output(
 
     with contextlib.suppress(ConnectionError):
         await response.prepare(exchange.request)
-        interval = parse_duration(context.flags["http_heartbeat_interval"])
+        interval = parse_mesos_duration(context.flags["http_heartbeat_interval"])
         heartbeats = keep_running(lambda: _send_heartbeats(response, message_media, interval))
         try:
             async with contextlib.aclosing(switchboard.output()) as records:

@@ -43,6 +43,7 @@ from mesosctl.runtime.marathon.core.symptoms import (
     describe_unserved,
     find_unserved_url,
 )
+from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, format_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import (
     AppStatus,
@@ -583,7 +584,7 @@ def _diagnose_without_problems(counts: InstanceCounts, urls: Sequence[AppUrl], *
 
 def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed: bool) -> str:
     """Return a summary of the crashes, such as "crashed 3 times in 40 s, exit status 1"."""
-    how_often = "once" if crashes == 1 else f"{crashes} times in {format_duration(elapsed)}"
+    how_often = "once" if crashes == 1 else f"{crashes} times in {format_duration(max(elapsed, 1))}"
     if is_mixed:
         kind, cause = describe_crash_kind(last), describe_crash_cause(last)
         return f"failed {how_often} in different ways, last {kind} on {last.task.host}: {cause}"
@@ -624,11 +625,3 @@ def _list_hosts(instances: Sequence[Instance]) -> tuple[str, ...]:
 def _join_names(names: Sequence[str]) -> str:
     """Join the first three names with commas, and add how many more there are."""
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
-
-
-def format_duration(elapsed: int) -> str:
-    """Format seconds for people, such as "5 min". A larger unit is used once the number would be at least 2."""
-    for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
-        if elapsed >= 2 * size:
-            return f"{elapsed // size} {unit}"
-    return f"{max(elapsed, 1)} s"
