@@ -38,8 +38,11 @@ It captures the unanswered retransmissions (in hexadecimal), the unanswered prob
 """
 _SESSION = re.compile(r"(?m)^(0x[0-9a-f]+): .* be=(\S+) .* (?:s1|scb)=\[[^\]]*?fd=(\d+)")
 """Matches a line of `show sess`, and captures the id, the backend, and the descriptor of the connection to the task."""
-_PIDFD_GETFD = 438
-"""The number of the system call that copies a descriptor from another process, since Linux 5.6."""
+_PIDFD_OPEN, _PIDFD_GETFD = 434, 438
+"""The numbers of the system calls that copy a descriptor from another process, since Linux 5.6.
+
+Some builds of Python, such as conda's, lack `os.pidfd_open`.
+"""
 
 
 class _Silence(NamedTuple):
@@ -104,7 +107,8 @@ def _reset_socket(pid: int, descriptor: int, sockets: Collection[str]) -> bool:
     """
     libc = ctypes.CDLL(None)
     with suppress(OSError), ExitStack() as cleanup:
-        process = os.pidfd_open(pid)
+        if (process := libc.syscall(_PIDFD_OPEN, pid, 0)) < 0:
+            return False
         cleanup.callback(os.close, process)
         if (copy := libc.syscall(_PIDFD_GETFD, process, descriptor, 0)) >= 0:
             cleanup.callback(os.close, copy)
