@@ -6,11 +6,9 @@ A "chain" is a certificate followed by its issuers' certificates, and usually by
 from __future__ import annotations
 
 import functools
-import os
 import ssl
 import tempfile
 from datetime import UTC, datetime, timedelta
-from typing import IO
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -78,7 +76,8 @@ def is_usable(chain: str, name: str) -> bool:
 
     This check matters because a certificate that HAProxy cannot load would block every reload.
     """
-    with _open_memory_file() as file:
+    # A nameless file in memory keeps the key off the disk, and works even if the disk is full.
+    with tempfile.TemporaryFile("w", dir="/dev/shm") as file:
         file.write(chain)
         file.flush()
         try:
@@ -86,16 +85,6 @@ def is_usable(chain: str, name: str) -> bool:
         except ssl.SSLError:
             return False
     return name in read_host_names(chain)
-
-
-def _open_memory_file() -> IO[str]:
-    """Open a nameless file in memory, which works even if the disk is full.
-
-    Some builds of Python, such as conda's, lack `os.memfd_create`. They get a temporary file in /dev/shm.
-    """
-    if hasattr(os, "memfd_create"):
-        return open(os.memfd_create("chain"), "w")
-    return tempfile.TemporaryFile("w", dir="/dev/shm")
 
 
 def _make_subject(name: str) -> x509.Name:

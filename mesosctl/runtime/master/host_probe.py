@@ -56,7 +56,7 @@ def _is_acknowledged(stream: asyncio.BaseTransport | None) -> bool:
     window probes.
     """
     connection = stream.get_extra_info("socket") if stream and not stream.is_closing() else None
-    if connection is None or not hasattr(socket, "TCP_INFO"):
+    if connection is None:
         return False
 
     try:

@@ -1,7 +1,6 @@
 """What is ordered from an ACME server and when, how failures read, and `ingress.acme` in an inventory."""
 
 import asyncio
-import os
 import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -227,10 +226,7 @@ def test_names_that_no_authority_certifies_are_not_ordered(name):
     assert not AcmeSettings(directory=DIRECTORY).allows(name)
 
 
-@pytest.mark.parametrize("has_memfd", [True, False])
-def test_a_chain_is_usable_only_with_its_key_and_for_its_name(has_memfd, monkeypatch):
-    if not has_memfd:
-        monkeypatch.delattr(os, "memfd_create", raising=False)
+def test_a_chain_is_usable_only_with_its_key_and_for_its_name():
     chain = chain_for(SHOP)
     assert pem.is_usable(chain, SHOP)
     assert not pem.is_usable(chain, "other.example")
