@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import posixpath
+import shlex
 import threading
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -60,10 +61,12 @@ class BorrowedConnection:
 
             # The upload belongs to the login user. Copy it as root under a temporary name, and then rename the copy, so
             # that `path` never holds half a file.
-            status, _, stderr = internals.run_command(
-                self._action,
-                f"mkdir -p {posixpath.dirname(path)} && install -m 0600 {remote} {path}.part && mv {path}.part {path}",
+            commands = (
+                ["mkdir", "-p", posixpath.dirname(path)],
+                ["install", "-m", "0600", remote, f"{path}.part"],
+                ["mv", f"{path}.part", path],
             )
+            status, _, stderr = internals.run_command(self._action, " && ".join(map(shlex.join, commands)))
             if status != 0:
                 raise MesosctlError(f"{path} could not be written: {stderr.strip()}")
         finally:

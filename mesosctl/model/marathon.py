@@ -18,7 +18,7 @@ from mesosctl.support.frozen import frozen
 class MarathonSettings:
     """The section `marathon`."""
 
-    home: str = setting("/usr/local/marathon", form.DIRECTORY, "Where Marathon is installed.")
+    home: str = setting("/usr/local/marathon", form.UNIT_DIRECTORY, "Where Marathon is installed.")
     port: int = setting(
         8080,
         form.PORT,

@@ -517,6 +517,10 @@ DOMAIN = Text("a domain such as corp.example.com", parse=parse_domain)
 NETWORK = Text("a network such as 10.0.0.0/8", parse=parse_network)
 HOST_NETWORK = Text("an IPv4 network of /12 to /24, such as 198.19.240.0/20", parse=parse_host_network)
 DIRECTORY = Text("an absolute path", r"/.*", parse_directory)
+UNIT_DIRECTORY = Text(
+    "an absolute path of letters, digits and _.,:/@%+=*-", r"/[A-Za-z0-9_.,:/@%+=*-]*", parse_directory
+)
+"""A directory that stands without quotes in the command of a systemd unit."""
 USER = Text("a user name", r"[a-z_][a-z0-9_-]{0,30}\$?")
 LOGIN = Text("a user name", r"[^\s:/,@]{1,64}(@[^\s:/,@]{1,253})?")
 ZK_PATH = Text("a ZooKeeper path such as /mesos", r"(/[A-Za-z0-9._-]+)+")

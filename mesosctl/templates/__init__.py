@@ -16,7 +16,7 @@ from collections.abc import Hashable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from mesosctl.templates.filters import FILTERS, Quoted
+from mesosctl.templates.filters import FILTERS, Quoted, Unquotable
 
 if TYPE_CHECKING:
     from jinja2 import Environment, Template
@@ -35,7 +35,11 @@ def render(path: str, shared_values: NamedTuple | None = None, /, **values: Hash
     if a value cannot be written in the file's format.
     """
     fields = shared_values._asdict() if shared_values else {}
-    return _load_template(path.removeprefix("/")).render(**fields, **values)
+    try:
+        return _load_template(path.removeprefix("/")).render(**fields, **values)
+    except Unquotable as error:
+        error.where = path
+        raise
 
 
 @functools.cache

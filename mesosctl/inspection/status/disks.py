@@ -6,6 +6,7 @@ host, and `parse_answer` reads its output. "Headroom" is the fraction of a disk 
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
@@ -95,8 +96,8 @@ def _make_filling_warning(host: Host, mount_point: str, space: DiskSpace, headro
         text += " (`mesosctl volume list` shows what it has deleted early)"
 
     unit = "--inodes" if space.is_fuller_in_inodes else "-h"
-    largest = f"du -x {unit} -d 4 {mount_point} | sort -h | tail"
-    fix = f"free some space, or enlarge the disk; `mesosctl exec --limit {host.name} '{largest}'` shows what fills it"
+    largest = shlex.quote(f"du -x {unit} -d 4 {shlex.quote(mount_point)} | sort -h | tail")
+    fix = f"free some space, or enlarge the disk; `mesosctl exec --limit {host.name} {largest}` shows what fills it"
     return Problem(FILLING, (host.name,), text, fix, title="a disk is filling up", severity=Severity.WARNING)
 
 

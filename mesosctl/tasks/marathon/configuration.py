@@ -128,7 +128,7 @@ def _build_keystore(cluster: Cluster, host: Host) -> Resource:
 
     file, manifest_line = sh(path), sh(f"created {path}")
     digest = hashlib.sha256(base64.b64decode(certificate.keystore)).hexdigest()
-    has_content = f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null"
+    has_content = f"echo {sh(f'{digest}  {path}')} | sha256sum -c --status - 2>/dev/null"
     is_private = f'[ "$(stat -L -c %a {file})" = 600 ] && [ -O {file} ]'
 
     # The host's manifest is a file that lists what mesosctl has created. The commands below use three of mesosctl's

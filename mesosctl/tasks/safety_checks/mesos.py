@@ -14,6 +14,7 @@ run of mesosctl may change the set of masters or the quorum, but not both. The q
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
@@ -74,10 +75,11 @@ def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> It
 
     for (old, new, runtime_kind), names in hosts_by_move.items():
         if old.startswith("/") and new.startswith("/"):
-            parent = _get_parent_folder(new)
+            parent = shlex.quote(_get_parent_folder(new))
+            copy = f"mkdir -p {parent} && cp -a {shlex.quote(old)} {parent}/"
             fix = (
                 f"move it by hand, one master after the other, each with --limit HOST: `mesosctl stop-cluster`, "
-                f"`mesosctl exec -- sh -c 'mkdir -p {parent} && cp -a {old} {parent}/'`, `mesosctl "
+                f"`mesosctl exec -- sh -c {shlex.quote(copy)}`, `mesosctl "
                 "bootstrap --accept mesos-foreign`, `mesosctl start-cluster`"
             )
         else:
@@ -221,7 +223,7 @@ def _get_log_quorum(facts: Facts) -> int | None:
 
 def _make_quorum_from_one_refusal(cluster: Cluster, before: list[str], count: int) -> Problem:
     """Return the refusal for growing from a single master, `before[0]`, to `count` masters."""
-    log = f"{cluster.mesos.master.work_dir}/{REPLICATED_LOG}"
+    log = shlex.quote(f"{cluster.mesos.master.work_dir}/{REPLICATED_LOG}")
     return Problem(
         "mesos-quorum-from-one",
         (),

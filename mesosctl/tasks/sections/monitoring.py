@@ -165,7 +165,7 @@ class Monitoring:
     node_port: int = setting(9100, form.PORT, "Port of the node exporter on every host.")
     data_dir: str = setting(
         "/var/lib/mesos-prometheus",
-        form.DIRECTORY,
+        form.UNIT_DIRECTORY,
         "Directory of the metrics.",
         cautions=[Caution(is_changed, "Prometheus will not find the metrics in the old directory.")],
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from contextlib import nullcontext
@@ -178,6 +179,27 @@ def test_why_a_program_failed_is_for_it_to_say(done: dict[str, object], lines: l
     with pytest.raises(MesosctlError, match=error) if error else nullcontext():
         BorrowedConnection(action).execute("program", seen.append)
     assert [line for line in seen if line] == lines
+
+
+@pytest.mark.needs(needs.ANSIBLE)
+def test_a_file_is_copied_through_a_temporary_folder_with_a_space(tmp_path: Path) -> None:
+    from mesosctl.ansible.connection import BorrowedConnection
+
+    def run(command: str, in_data: None) -> dict[str, object]:
+        done = subprocess.run(["sh", "-c", command], cwd=tmp_path, capture_output=True, text=True, check=False)
+        return {"rc": done.returncode, "stdout": done.stdout, "stderr": done.stderr}
+
+    source, folder, target = tmp_path / "source", tmp_path / "jane doe", tmp_path / "bob's files" / "archive"
+    source.write_text("content")
+    folder.mkdir()
+    action = SimpleNamespace(
+        _connection=SimpleNamespace(put_file=shutil.copy),
+        _low_level_execute_command=run,
+        _make_tmp_path=lambda: folder,
+        _remove_tmp_path=shutil.rmtree,
+    )
+    BorrowedConnection(action).copy(source, str(target))
+    assert (target.read_text(), folder.exists()) == ("content", False)
 
 
 @pytest.mark.needs(needs.ANSIBLE)

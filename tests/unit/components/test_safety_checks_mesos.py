@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import io
 import re
+import shlex
 import tarfile
 from collections.abc import Mapping
 from dataclasses import replace
@@ -567,3 +568,13 @@ def test_an_upgrade_adds_nothing_that_its_rollback_would_take_away(resources, at
     after = cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources=offered | resources, attributes=attributes)))
     reasons = list_irreversible_changes(after, {"a1": in_place(before, "a1")})
     assert [reason for reason in reasons if "->" in reason] == refused
+
+
+def test_the_advice_to_move_the_log_quotes_its_folders() -> None:
+    old = cluster(*masters(1), distribution="preinstalled")
+    facts = {"m1": in_place(old, "m1", runtime="apache", data={LOG})}
+    moved = replace(old, mesos=Mesos(master=MesosMaster(work_dir="/srv/bob's data/master")))
+    [refusal] = safety_checks.find_refusals(moved, facts)
+    script = shlex.split(re.search(r"`(mesosctl exec .*?)`", refusal.fix)[1])[-1]
+    target = "/srv/bob's data/master"
+    assert shlex.split(script) == ["mkdir", "-p", target, "&&", "cp", "-a", LOG, f"{target}/"]
