@@ -236,7 +236,7 @@ class LazyGroup(click.Group):
 def _print_all_commands(ctx: click.Context, param: click.Parameter, is_given: bool) -> None:
     if is_given and not ctx.resilient_parsing:
         ctx.meta[HELP_ALL_KEY] = True
-        click.echo(ctx.get_help(), color=ctx.color)
+        click.echo(ctx.get_help())
         ctx.exit()
 
 
@@ -312,8 +312,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             stream.reconfigure(errors="replace")
 
     try:
-        colour = False if os.environ.get("NO_COLOR") else None
-        code = root.main(args=arguments, prog_name="mesosctl", standalone_mode=False, color=colour)
+        code = root.main(args=arguments, prog_name="mesosctl", standalone_mode=False)
         sys.exit(code if isinstance(code, int) else 0)
     except MesosctlError as error:
         from mesosctl.cli.screen import wrap_message

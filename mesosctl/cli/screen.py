@@ -10,6 +10,7 @@ commands share.
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from collections.abc import Callable, Iterator
@@ -90,7 +91,6 @@ def echo(
     err: bool = False,
     always: bool = False,
     nl: bool = True,
-    strip_colours: bool = False,
 ) -> None:
     """Print text for people, unless --output has asked for a document instead.
 
@@ -103,7 +103,6 @@ def echo(
         always: If a document was requested, print the text to standard error instead of suppressing it. Use it for
             facts that the document lacks.
         nl: End the line.
-        strip_colours: Remove all colours, even on a terminal.
     """
     if screen.hidden_by and not (err or always):
         return
@@ -115,7 +114,7 @@ def echo(
     if colour:
         text = click.style(text, fg=colour)
 
-    click.echo(text, err=err or screen.stream is sys.stderr, nl=nl, color=False if strip_colours else None)
+    click.echo(text, err=err or screen.stream is sys.stderr, nl=nl, color=False if os.environ.get("NO_COLOR") else None)
 
 
 def echo_task_output(text: str, *, label: str = "", err: bool = False, nl: bool = True) -> None:
@@ -130,16 +129,31 @@ def echo_task_output(text: str, *, label: str = "", err: bool = False, nl: bool 
     echo(prefix_lines(label, text), err=err, nl=nl)
 
 
+def can_draw_live(stream: TextIO) -> bool:
+    """Return whether the stream is a terminal on which lines can be redrawn. The log of a CI job is not."""
+    if not stream.isatty() or os.environ.get("CI"):
+        return False
+
+    from rich.console import Console  # takes long to import
+
+    return Console(file=stream).is_interactive
+
+
+def get_terminal_size(*, default_columns: int = 100) -> os.terminal_size:
+    """Return the size that `COLUMNS` and `LINES` give, or else that of standard output, or else a default."""
+    # Imported here because it loads three compression libraries, and most commands print no table.
+    import shutil
+
+    return shutil.get_terminal_size((default_columns, 40))
+
+
 def get_line_width(*, err: bool = False) -> int:
     """Return the terminal's width in characters, or `sys.maxsize` if the text does not go to a terminal.
 
     With `err`, look at standard error instead of the stream that `echo` currently uses.
     """
-    # Imported here because it loads three compression libraries, and most commands print no table.
-    import shutil
-
     stream = sys.stderr if err else screen.stream
-    return shutil.get_terminal_size((sys.maxsize, 40)).columns if stream.isatty() else sys.maxsize
+    return get_terminal_size(default_columns=sys.maxsize).columns if stream.isatty() else sys.maxsize
 
 
 def wrap_message(text: str, *, err: bool = False) -> str:

@@ -6,7 +6,6 @@ Marathon's status of each pod.
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Sequence
 
 import click
@@ -15,7 +14,7 @@ from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.listing import ListedApp, list_apps
 from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.screen import echo, render
+from mesosctl.cli.screen import echo, get_terminal_size, render
 from mesosctl.support.text import plural, printable
 
 _HEADING = ("ID", "STATUS", "INSTANCES", "HEALTHY", "CPUS", "MEM", "RUNS")
@@ -57,7 +56,7 @@ def _show_apps(apps: Sequence[ListedApp]) -> None:
     # Shorten the last column, the command, so that each row fits on one line.
     other_columns = range(len(_HEADING) - 1)
     other_columns_width = sum(max(len(row[column]) for row in rows) + _COLUMN_GAP for column in other_columns)
-    terminal_width = shutil.get_terminal_size(fallback=(120, 40)).columns
+    terminal_width = get_terminal_size().columns
     room = max(terminal_width - other_columns_width, _MIN_COMMAND_WIDTH)
     print_table([(*row[:-1], _truncate(printable(row[-1]), room)) for row in rows], optional=("RUNS", "MEM", "CPUS"))
 

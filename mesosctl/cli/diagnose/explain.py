@@ -10,14 +10,13 @@ from __future__ import annotations
 import itertools
 import posixpath
 import re
-import shutil
 import textwrap
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli.screen import echo
+from mesosctl.cli.screen import echo, get_terminal_size, screen
 from mesosctl.errors import UsageError
 from mesosctl.inspection.explain import manual
 from mesosctl.problems import catalogue
@@ -70,7 +69,7 @@ def explain(id: str | None) -> None:
         return
 
     if manual.is_reference(id):
-        echo(manual.read(id), nl=False)
+        _print_page(manual.read(id))
         return
 
     # Imported here, because the descriptions of all fields and keys take a while to load.
@@ -94,6 +93,17 @@ def explain(id: str | None) -> None:
         _print_paragraph(f"Others with this name: {names}", first_indent="", indent="  ")
     if compose_advice := field_lookup.suggest_app_field(id):
         echo(f"\n{compose_advice}", wrap=True)
+
+
+def _print_page(page: str) -> None:
+    """Print a page of the manual: formatted on a terminal, and otherwise as the Markdown that it is written in."""
+    if not screen.stream.isatty():
+        echo(page, nl=False)
+        return
+
+    from mesosctl.cli.output.markdown import format_markdown  # takes long to import
+
+    echo(format_markdown(page), nl=False)
 
 
 def _print_declarations(declarations: Iterable[Declaration], *, ids_only: bool) -> None:
@@ -160,7 +170,7 @@ def _print_explanation(explanation: Explanation, children: Sequence[Explanation]
 
 
 def _print_paragraph(text: str, *, first_indent: str = "  ", indent: str = "    ") -> None:
-    width = min(shutil.get_terminal_size().columns, 100)
+    width = min(get_terminal_size().columns, 100)
     echo(
         textwrap.fill(
             text,

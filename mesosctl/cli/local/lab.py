@@ -11,7 +11,7 @@ import os
 import shutil
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,6 +21,7 @@ from click.core import ParameterSource
 
 from mesosctl import lab as labs
 from mesosctl.cli.common import dry_run_option, output_option
+from mesosctl.cli.output.progress_line import ProgressLine
 from mesosctl.cli.screen import echo, render, show_would_change
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.lab.state import Progress
@@ -364,23 +365,8 @@ def _format_host_names(lab_name: str, hosts: Sequence[str]) -> str:
 
 @contextmanager
 def _show_progress() -> Iterator[Progress]:
-    """Yield a function that prints progress messages to standard error.
-
-    On a terminal, each message overwrites the previous message, and the last message is erased at the end. Otherwise,
-    each message gets its own line.
-    """
-    if not sys.stderr.isatty():
-        yield lambda text: echo(f"lab: {text}", err=True)
-        return
-
-    # `\r\033[K` erases the current line. A message that wraps onto a second line could not be erased, so each message
-    # is cut to the terminal's width. The `+ 4` allows for the four characters of `\r\033[K`, which take no room on the
-    # screen.
-    width = shutil.get_terminal_size().columns - 1
-    try:
-        yield lambda text: echo(f"\r\033[Klab: {text} …"[: width + 4], err=True, nl=False)
-    finally:
-        echo("\r\033[K", err=True, nl=False)
+    with closing(ProgressLine()) as line:
+        yield lambda text: line.show(f"lab: {text}")
 
 
 def _build_lab_document(shown_lab: labs.Lab) -> dict[str, Any]:

@@ -17,8 +17,7 @@ from mesosctl.apps.inspection.logs import LogExcerpt
 from mesosctl.apps.inspection.waiting import Snapshot
 from mesosctl.apps.inspection.waits import Wait
 from mesosctl.cli.output.app_access import format_log_excerpt
-from mesosctl.cli.output.display import can_draw_live
-from mesosctl.cli.screen import echo, screen, wrap_message
+from mesosctl.cli.screen import can_draw_live, echo, screen, wrap_message
 from mesosctl.support.text import printable
 
 if TYPE_CHECKING:

@@ -7,15 +7,13 @@ table a few times a second.
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
-from typing import TextIO
 
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
-from mesosctl.cli.screen import screen
+from mesosctl.cli.screen import can_draw_live, screen
 from mesosctl.model.report import ReportListener, SilentListener
 from mesosctl.tasks import Stage
 
@@ -46,9 +44,3 @@ def watch(
     else:
         with closing(StageLog(hosts, stages)) as log:
             yield log
-
-
-def can_draw_live(stream: TextIO) -> bool:
-    """Return whether the stream is a terminal, and no environment variable asks for plain text."""
-    plain = os.environ.get("NO_COLOR") or os.environ.get("CI") or os.environ.get("TERM") == "dumb"
-    return stream.isatty() and not plain

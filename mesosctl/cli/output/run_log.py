@@ -7,7 +7,6 @@ instead.
 
 from __future__ import annotations
 
-import os
 import posixpath
 import threading
 import time
@@ -255,11 +254,6 @@ def _colour_status(status: Status) -> str:
 
 
 def log_line(line: str) -> None:
-    """Print a line from any thread.
-
-    Colours must be removed if NO_COLOR is set. In the main thread, click's context takes care of that. Other threads
-    have no click context, so this function checks the variable itself.
-    """
     # A closed pipe, as with `| head`, must not abort a run that is changing hosts.
     with suppress(BrokenPipeError):
-        echo(line, strip_colours=bool(os.environ.get("NO_COLOR")))
+        echo(line)

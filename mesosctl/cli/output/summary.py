@@ -18,7 +18,6 @@ operator that do not make the host fail.
 
 from __future__ import annotations
 
-import shutil
 from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
@@ -28,7 +27,7 @@ import click
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output.achievements import format_achievements
 from mesosctl.cli.output.failures import FailureGroup, format_differences, group_failures, summarize_failure
-from mesosctl.cli.screen import echo, render, screen
+from mesosctl.cli.screen import echo, get_terminal_size, render, screen
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Status
 from mesosctl.operations.runner import CONTINUE
@@ -59,14 +58,14 @@ def show_summary(report: Report, options: RunOptions, *, with_text: bool = True,
 
 def show_text(report: Report, *, verbose: bool = False, state: str = "") -> None:
     """Print the summary as text. Unless `verbose` is set, it is shortened to the terminal's height."""
-    size = shutil.get_terminal_size((100, 40))
+    size = get_terminal_size()
     height = size.lines if screen.stream.isatty() and not verbose else _UNLIMITED_HEIGHT
     echo("\n".join(format_summary(report, size.columns, height, verbose=verbose, state=state)), wrap=True)
 
 
 def show_notes(report: Report, *, verbose: bool) -> None:
     """Print the notes of a dry run, which the list of its changes leaves out."""
-    for line in _format_notes(report, shutil.get_terminal_size((100, 40)).columns, verbose=verbose):
+    for line in _format_notes(report, get_terminal_size().columns, verbose=verbose):
         echo(line, wrap=True)
 
 

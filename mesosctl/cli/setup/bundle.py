@@ -6,9 +6,9 @@ The package `distribution.offline` builds and reads bundles. This module only pa
 from __future__ import annotations
 
 import platform
-import sys
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -17,7 +17,7 @@ import click
 
 from mesosctl.apps.definitions.variables import Variables
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, var_option, yes_option
-from mesosctl.cli.output.display import can_draw_live
+from mesosctl.cli.output.progress_line import ProgressLine
 from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session, load_and_print_warnings
@@ -125,7 +125,7 @@ def create(
     cluster = resolve_cluster(load_and_print_warnings(inventory, require_secrets=False))
     requested_systems = [requirements.parse_system(name, arch or platform.machine()) for name in systems]
 
-    progress = DownloadProgress()
+    progress = ProgressLine()
     operation = CreateBundle(
         cluster=cluster,
         file=file or cluster.bundle or Path(f"{cluster.name}.bundle.tar"),
@@ -135,33 +135,31 @@ def create(
         apps=apps,
         file_variables=file_variables,
         repo_files=repo_files,
-        on_progress=progress,
+        on_progress=partial(_show_download, progress),
     )
 
-    try:
+    with closing(progress):
         return perform_locally(operation, BundleView(progress, begun=time.monotonic()), yes=yes, dry_run=dry_run)
-    finally:
-        progress.end()
 
 
 @dataclass
 class BundleView(View[BundlePlan, BundleCreated]):
     """Shows what `bundle create` will download, and afterwards the size and checksum of the new bundle."""
 
-    ticker: DownloadProgress
+    ticker: ProgressLine
     """The progress display, which must be erased before anything else is printed."""
     begun: float
     """When the command started, by `time.monotonic`."""
 
     def show_plan(self, plan: BundlePlan, *, dry_run: bool) -> None:
-        self.ticker.end()
+        self.ticker.close()
         for line in _describe_planned_bundle(plan.maker):
             echo(line)
         if dry_run:
             echo(f"{plan.file} would be written")
 
     def show_outcome(self, plan: BundlePlan, outcome: BundleCreated) -> None:
-        self.ticker.end()
+        self.ticker.close()
         files, seconds = plural(len(outcome.bundle.manifest.files), "file"), time.monotonic() - self.begun
         echo(f"\n{plan.file}: {outcome.bundle.size / 1e6:.0f} MB, {files}, in {seconds:.0f} s")
         echo(f"SHA-256 {outcome.sha256}")
@@ -216,34 +214,9 @@ def verify(file: Path, output: str) -> ExitCode:
     return ExitCode.OK
 
 
-class DownloadProgress:
-    """A progress callback that prints to standard error what is being downloaded.
-
-    On a terminal, the callback keeps rewriting one line. Otherwise it prints one line for each part of the bundle.
-    """
-
-    def __init__(self) -> None:
-        self._is_live = can_draw_live(sys.stderr)
-        self._last_item = ""
-
-    def __call__(self, what: str, received: int, total: int) -> None:
-        """Show the progress of the download that `what` names. `received` and `total` are in bytes.
-
-        `total` is 0 if the size is unknown.
-        """
-        if self._is_live:
-            size = f": {max(received, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
-            echo(f"\r\033[K{what}{size} …", nl=False, err=True)
-        elif what != self._last_item:
-            size = f" ({total / 1e6:.0f} MB)" if total else ""
-            echo(f"{what}{size} …", err=True)
-        self._last_item = what
-
-    def end(self) -> None:
-        """Erase the progress line, so that other output can follow."""
-        if self._is_live and self._last_item:
-            echo("\r\033[K", nl=False, err=True)
-        self._last_item = ""
+def _show_download(line: ProgressLine, what: str, received: int, total: int) -> None:
+    """Show how many bytes of a part of the bundle have arrived. `total` is 0 if the size is unknown."""
+    line.show(what, f"{max(received, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else "")
 
 
 def _detect_host_systems(inventory: Path) -> list[TargetSystem]:

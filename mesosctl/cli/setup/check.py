@@ -15,7 +15,6 @@ tests whether `bootstrap` would refuse to run, and `refusal` is the id of the re
 
 from __future__ import annotations
 
-import shutil
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -27,7 +26,7 @@ import click
 from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import RunOptions, bundle_option, dry_run_option, inventory_option, run_options, yes_option
 from mesosctl.cli.questions import require_operator
-from mesosctl.cli.screen import echo, render
+from mesosctl.cli.screen import echo, get_terminal_size, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
@@ -131,7 +130,7 @@ def _make_finding_document(finding: Problem) -> dict[str, str]:
 
 def _print_findings(session: Session, findings: Sequence[Problem]) -> None:
     """Print the findings, and then a summary line with the numbers of errors and warnings."""
-    width = shutil.get_terminal_size((100, 40)).columns
+    width = get_terminal_size().columns
     for line in _format_findings(findings, width, verbose=session.options.verbose):
         echo(line)
 

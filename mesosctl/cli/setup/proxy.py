@@ -19,7 +19,6 @@ from __future__ import annotations
 
 import re
 import shlex
-import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from functools import partial
@@ -43,7 +42,7 @@ from mesosctl.cli.output.failures import format_failures
 from mesosctl.cli.output.route_tables import format_route_tables
 from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
 from mesosctl.cli.questions import is_attended
-from mesosctl.cli.screen import Fields, echo, render
+from mesosctl.cli.screen import Fields, echo, get_terminal_size, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
@@ -251,7 +250,7 @@ def _choose_review_exit_code(report: Report, *, has_passed: bool) -> ExitCode:
 
 def _show_settings(cluster: Cluster, report: Report, review: SettingsReview, *, verbose: bool) -> None:
     """Print the text output of `proxy show`: the settings, the apps to restart, overriding files and failed hosts."""
-    for line in _format_settings(review.settings, shutil.get_terminal_size((100, 40)).columns):
+    for line in _format_settings(review.settings, get_terminal_size().columns):
         echo(line)
     if review.settings and not any(review.settings.values()):
         echo("no proxy is declared or set")

@@ -25,9 +25,8 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, limit_option, output_option, parallel_option
-from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.output.failures import FailureGroup, format_differences, group_failures
-from mesosctl.cli.screen import echo, render
+from mesosctl.cli.screen import can_draw_live, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, MesosctlError, Severity, UsageError
 from mesosctl.model import Role
