@@ -106,7 +106,7 @@ class SecretKind(Kind):
             )
             reader.warning(node, message, expected="UTF-8 without a byte-order mark, which ends this warning")
 
-        value = value.removesuffix("\n").removesuffix("\r")
+        value = _remove_line_end(value)
         if not value and self._is_required(reader):
             return reader.error(node, f"the secret file {path} is empty")
         if len(value) > MAX_SECRET_SIZE:
@@ -214,7 +214,7 @@ def read_secret_reference(reference: str, *, option: str | None = None) -> Secre
     elif scheme == "file" and rest:
         try:
             with resolve_path(rest, Path()).open("rb") as file:
-                value = decode_text(file.read(_MAX_READ_BYTES))[:MAX_SECRET_SIZE].removesuffix("\n").removesuffix("\r")
+                value = _remove_line_end(decode_text(file.read(_MAX_READ_BYTES))[:MAX_SECRET_SIZE])
         except (OSError, NotUtf8Error) as error:
             reason = error.strerror if isinstance(error, OSError) else error
             raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
@@ -271,6 +271,12 @@ def list_secret_texts(cluster: HasSecrets) -> tuple[str, ...]:
             texts.add(secret.value)
             texts |= {line for line in secret.value.splitlines() if len(line) > 16 and not line.startswith("-----")}
     return tuple(sorted(texts, key=lambda text: (-len(text), text)))
+
+
+def _remove_line_end(text: str) -> str:
+    """Return a file's text without its final line break. A single line also loses the blank lines after it."""
+    line, _, rest = text.replace("\r", "\n").partition("\n")
+    return text.removesuffix("\n").removesuffix("\r") if rest.strip() else line
 
 
 def _is_one_line(value: str) -> bool:

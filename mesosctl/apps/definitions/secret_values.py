@@ -71,7 +71,7 @@ def _normalize_value(data: bytes) -> GivenValue:
         fix = "to store a binary file byte for byte, add --raw"
         raise UsageError(f"the value cannot be read: {error}", where="standard input", fix=fix) from None
 
-    line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
+    line = text.removesuffix("\n").removesuffix("\r")
     if _is_printable(line):
         return GivenValue(line.encode(), tuple(_warn_about_invisible_character(line)))
 
@@ -92,7 +92,7 @@ def _warn_about_file_format(data: bytes, text: str) -> Iterator[str]:
     if data.startswith(codecs.BOM_UTF8):
         yield f"the value begins with a byte-order mark, which many programs reject. {_STORED_AS_IS}"
 
-    if _is_printable(text.rstrip("\r\n")):
+    if _is_printable(text.rstrip()):
         yield f"the value is one line followed by empty lines, which will be part of a variable. {_STORED_AS_IS}"
     elif "\r\n" in text:
         yield (

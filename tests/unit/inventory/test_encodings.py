@@ -67,6 +67,13 @@ def test_another_encoding_is_refused_with_the_name_of_the_file(save, kind, encod
         read_file(path)
 
 
+@pytest.mark.parametrize("end", ["", "\r", "\n\n\n", "\n  \n"])
+@pytest.mark.parametrize("kind", ["option", "password"])
+def test_blank_lines_after_a_password_are_ignored(save, kind, end):
+    _, _, read_file = READERS[kind]
+    assert read_file(save(f" sésame {end}")) == " sésame "
+
+
 def test_the_line_of_the_first_wrong_byte_is_named(save):
     [error] = read(save("name: demo\n\n# Köln\n# Zürich\n", "cp1252")).errors
     assert error.line == 3

@@ -141,7 +141,14 @@ def test_the_launches_of_one_offer_fit_into_a_call_of_the_master() -> None:
 
 @pytest.mark.parametrize(
     ("given", "stored"),
-    [(b"pw\n", b"pw"), (b"pw\r\n", b"pw"), (b" pw ", b" pw "), (b"a\nb\n", b"a\nb\n"), (b"a\0\n", b"a\0\n")],
+    [
+        (b"pw\n", b"pw"),
+        (b"pw\r\n", b"pw"),
+        (b"pw\r", b"pw"),
+        (b" pw ", b" pw "),
+        (b"a\nb\n", b"a\nb\n"),
+        (b"a\0\n", b"a\0\n"),
+    ],
 )
 def test_only_a_single_line_of_text_loses_its_newline(given: bytes, stored: bytes) -> None:
     assert read_value(io.BytesIO(given), raw=False) == (stored, ())

@@ -119,6 +119,7 @@ def test_what_is_not_utf_8_is_stored_only_on_request(given: bytes) -> None:
         ("a\nhunter2\n".encode("utf-8-sig"), None, "byte-order mark"),
         (b"a\r\nhunter2\r\n", None, "Windows line endings"),
         (b"hunter2\n\n", None, "empty lines"),
+        (b"hunter2\n  \n", None, "empty lines"),
     ],
 )
 def test_what_an_editor_may_have_added_is_kept_and_named(given: bytes, stored: bytes | None, warning: str) -> None:
