@@ -409,12 +409,12 @@ class Session(Events):
         return questions.offer(question)
 
     def offer_inventory(self, question: str, text: bytes) -> None:
-        before = edit.read(self.cluster.path)
+        before = self.cluster.path.read_bytes()
         if not (self._may_offer_inventory and questions.offer(question)):
             return
 
         # The operator may have edited the file while the question was open.
-        if edit.read(self.cluster.path) == before:
+        if self.cluster.path.read_bytes() == before:
             edit.write(self.cluster.path, text)
         raise PlanOutdated(f"{self.cluster.path.name} was edited, so the plan is made again")
 

@@ -35,7 +35,7 @@ def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
 
     with lock_state_folder(state):
         try:
-            data = edit.read(cluster.path)
+            data = cluster.path.read_bytes()
             name_in_file = edit.read_cluster_name(data)
             if name_in_file is None:
                 edit.write(cluster.path, edit.with_name(cluster.path, data, cluster.name))

@@ -34,7 +34,7 @@ class ProxyCredentials:
 
     def write_to_inventory(self, cluster: Cluster) -> str:
         """Add the credentials to the inventory file if it lacks them. Return a note for the operator, or ""."""
-        before = edit.read(cluster.path)
+        before = cluster.path.read_bytes()
         after = self.add_to_text(cluster, before)
         if after == before:
             return ""

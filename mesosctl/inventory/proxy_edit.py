@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from mesosctl.inventory.document import Document
-from mesosctl.inventory.edit import read, refusing_unsafe_edits
+from mesosctl.inventory.edit import refusing_unsafe_edits
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import ProxyUrl
 from mesosctl.model.proxy import PROXY
@@ -24,7 +24,7 @@ _SCHEMES = ("http", "https", "ftp")
 def with_proxy(path: Path, url: ProxyUrl) -> bytes:
     """Return the inventory with this URL as the proxy for every scheme. Credentials and other settings are kept."""
     with refusing_unsafe_edits(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
-        document = Document(read(path))
+        document = Document(path.read_bytes())
         if not document.node(_SECTION):
             return document.with_key(_SECTION, str(url), _format_value(str(url)), line=document.end_line).data
 
@@ -60,7 +60,7 @@ def with_credentials(path: Path, data: bytes, username: str, password_reference:
 def with_exceptions(path: Path, entries: Sequence[str]) -> bytes:
     """Return the inventory with further entries in `no_proxy`, in whichever form the file has that key."""
     with refusing_unsafe_edits(path, f"add {', '.join(entries)} to `no_proxy`"):
-        document = Document(read(path))
+        document = Document(path.read_bytes())
         nested_keys = [(*_SECTION, spelling) for spelling in ("no_proxy", *PROXY.keys["no_proxy"].synonyms)]
         key = next(filter(document.node, nested_keys), ("no_proxy",))
         if not isinstance(document.value(key), dict):
@@ -93,7 +93,7 @@ def without_proxy(path: Path) -> bytes:
     `no_proxy`, `tools` and `users` are kept. They describe the site, so they will also apply to its next proxy.
     """
     with refusing_unsafe_edits(path, "delete `proxy` from it"):
-        document = Document(read(path))
+        document = Document(path.read_bytes())
         if not _find_keys(document, "no_proxy", "tools", "users"):
             return document.without_key(_SECTION).data
 

@@ -114,7 +114,7 @@ def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, 
     if all(member.name != name for member in unlisted):
         return None
 
-    text = edit.read(cluster.path)
+    text = cluster.path.read_bytes()
     if any(Role.ZOOKEEPER in member.roles for member in unlisted):
         edit.require_zookeeper_ids(cluster, text, record.members)
     for member in unlisted:

@@ -211,7 +211,7 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> SecureOutcome:
 
     while True:
         # Reading the inventory again also loads the vault in its new state.
-        context = context.with_inventory(edit.read(context.cluster.path))
+        context = context.with_inventory(context.cluster.path.read_bytes())
         _bootstrap(context)
         _update_zookeeper_acls(context.cluster)
         # A single generation means that the old secrets have been dropped, which is the last step.
@@ -223,7 +223,7 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> SecureOutcome:
 
     vault.finish_rotation(context.cluster)
     # Update the servers' record of the cluster's members and certificates. A plain `Events()` prints no progress.
-    silent_context = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
+    silent_context = replace(context, events=Events()).with_inventory(context.cluster.path.read_bytes())
     raise_if_failed(silent_context.apply_steps([record.STEP]), RUN_AGAIN_ADVICE)
     return SecureOutcome()
 

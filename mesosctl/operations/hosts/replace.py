@@ -174,7 +174,7 @@ class Replace(Operation[Succession, Outcome]):
         If the old host is lost, the text lists the old host only under `lost_hosts`.
         """
         old, force = self._removal.host, self._removal.force
-        text = self._removal.inventory or edit.read(cluster.path)
+        text = self._removal.inventory or cluster.path.read_bytes()
 
         if not cluster.has_host(self._new.name):
             new, default_ssh = self._new, Ssh()

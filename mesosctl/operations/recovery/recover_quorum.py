@@ -266,7 +266,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
     def _edit_inventory(self, cluster: Cluster) -> bytes:
         """Return the inventory's text with the lost hosts moved to `lost_hosts`, and `mesos.quorum` set to `auto`."""
-        text = edit.with_automatic_quorum(cluster.path, edit.read(cluster.path))
+        text = edit.with_automatic_quorum(cluster.path, cluster.path.read_bytes())
         for host in self._lost:
             text = edit.without_host(cluster.path, host.name, text)
             text = edit.with_lost_host(cluster.path, text, remove.require_ip_address(host))

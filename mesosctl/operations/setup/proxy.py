@@ -17,7 +17,7 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import UsageError
 from mesosctl.facts import Facts
 from mesosctl.inspection.proxy import proxy_trial
-from mesosctl.inventory import edit, proxy_edit
+from mesosctl.inventory import proxy_edit
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report, Status
@@ -101,7 +101,7 @@ class SetProxy(StepsOperation):
         if not proxy_gate.list_reached_hosts(context):
             return None  # no host can test the URL
 
-        before = edit.read(context.cluster.path)
+        before = context.cluster.path.read_bytes()
         text = proxy_edit.with_proxy(context.cluster.path, self._url) if self._url else before
         if context.proxy_credentials:
             text = context.proxy_credentials.add_to_text(context.cluster, text)
@@ -111,7 +111,7 @@ class SetProxy(StepsOperation):
         name, credentials = context.cluster.path.name, context.proxy_credentials
         if self._url:
             context.events.say(f"{name} will get the proxy {self._url}")
-        if credentials and not credentials.is_declared_in(context.cluster, edit.read(context.cluster.path)):
+        if credentials and not credentials.is_declared_in(context.cluster, context.cluster.path.read_bytes()):
             context.events.say(f"{name} will get {credentials.describe()}")
 
 
