@@ -61,7 +61,7 @@ def without_generated_secrets(text: str) -> str:
     """Return the text with a placeholder for each certificate, key, password and hash, which differ in every run."""
     text = re.sub(r"(?s)-----BEGIN ([A-Z ]+)-----.*?-----END \1-----", r"(\1)", text)
     password = r"(?<![\w-])(?!MESOS_)(?=[\w-]*[A-Z])[\w-]{32}(?![\w-])"
-    return re.sub(password + r"|[0-9a-f]{32,}|[\w+/]{200,}=*", "(generated)", text)
+    return re.sub(password + r"|[0-9a-f]{32,}|[\w+/]{200,}=*", "GENERATED", text)
 
 
 def tree(case: str, family: str) -> dict[str, str]:
