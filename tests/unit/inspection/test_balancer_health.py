@@ -68,8 +68,10 @@ def test_the_ingress_keeps_its_fields_in_the_json_of_status():
 
 
 def test_a_host_s_own_trouble_is_not_taken_for_the_lack_of_marathon_whatever_it_says():
-    waiting = names.parse_status(printed("names", trouble="no answer yet", trouble_code="marathon"))
-    full = names.parse_status(printed("names", trouble="cannot write to /srv/Marathon", trouble_code="disk"))
+    waiting, full = (
+        names.parse_status(printed("names", trouble=message, findings=[{"code": code, "message": message}]))
+        for code, message in [("marathon", "no answer yet"), ("disk", "cannot write to /srv/Marathon")]
+    )
     assert names.judge_resolvers(CLUSTER, statuses(Role.NAMES, waiting, waiting)).only_lacks_marathon
     health = names.judge_resolvers(CLUSTER, statuses(Role.NAMES, waiting, full))
     assert (health.only_lacks_marathon, health.trouble) == (False, "h2: cannot write to /srv/Marathon")

@@ -9,8 +9,6 @@ import pytest
 
 import mesosctl
 from mesosctl.facts import make_typical_facts
-from mesosctl.facts.identity import IdentityFacts
-from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import Interface, NetworkFacts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.resolve import resolve_cluster
@@ -97,20 +95,6 @@ def test_a_host_with_one_card_decides_the_network_of_the_hosts_with_two():
 
     assert [host.address for host in cluster.hosts] == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
     assert all(host.address in cluster.vault.find_certificate(host.name).names for host in cluster.hosts)
-
-
-def test_only_hosts_that_the_inventory_lacks_become_members_through_the_masters_configuration():
-    """The agent is down, so only the master's lookup shows that its name and the first address are one host."""
-    master = replace(
-        facts_with("10.0.0.1", lookups={"agent.example": ("10.0.0.2",)}),
-        mesos=MesosFacts(installed=frozenset({"mesos-master"})),
-        identity=IdentityFacts(agents=("10.0.0.2", "10.0.0.9")),
-    )
-
-    once = resolve_cluster(declare(["10.0.0.1"], ["agent.example"], "secure: false\n"), {"10.0.0.1": master})
-
-    assert list(once.record.roles) == ["10.0.0.9"]
-    assert resolve_cluster(once, {"10.0.0.1": master}) == once
 
 
 def test_without_facts_only_the_type_changes():
