@@ -43,12 +43,6 @@ class _LabGroup(click.Group):
                 formatter.write_dl(rows)
 
 
-NO_PASSWORDS_NOTE = (
-    "note: this inventory has no passwords, so every account of this machine will be able to run commands as root on "
-    "the hosts. For passwords and TLS, add `defaults: 3` before the first bootstrap."
-)
-
-
 @click.group(cls=_LabGroup)
 def lab() -> None:
     """Create disposable test hosts on this machine.
@@ -172,7 +166,6 @@ def _show_new_lab(inventory: Path | None, new_lab: labs.Lab) -> None:
         echo(f"up: {names}; the inventory is {inventory}")
     else:
         echo(new_lab.read_inventory(), nl=False)
-    echo(NO_PASSWORDS_NOTE, err=True)
 
 
 @lab.command("list")
