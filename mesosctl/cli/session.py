@@ -58,7 +58,6 @@ from mesosctl.inventory.proxy_credentials import ProxyCredentials
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.applied_settings import SettingChange
-from mesosctl.model.origins import EDITION
 from mesosctl.model.record import Record
 from mesosctl.model.report import HostFailure, Report, ReportListener
 from mesosctl.operations import runner
@@ -214,7 +213,7 @@ class Session(Events):
         # inventory has no name for the cluster yet. Try to get a missing name or key from the servers, and
         # confirm an old edition of the defaults.
         origins = self.cluster.origins
-        if origins.is_unnamed or origins.edition < EDITION or not all(host.host_keys for host in self.cluster.hosts):
+        if origins.is_unnamed or origins.has_old_values or not all(host.host_keys for host in self.cluster.hosts):
             self.catch_up(only_if_behind=True)
 
         if not dry_run and not self._has_printed_name:

@@ -15,7 +15,6 @@ from mesosctl.facts import Facts
 from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
-from mesosctl.model.origins import EDITION
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.support.addresses import is_address
@@ -36,7 +35,7 @@ def is_cache_incomplete(cluster: Cluster) -> bool:
         return True
 
     # A colleague may have finalized the upgrade that ends an old edition, and deleted `defaults` from the inventory.
-    if cluster.origins.edition < EDITION:
+    if cluster.origins.has_old_values:
         return True
 
     if record := read_cached(state):

@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import replace
 from ipaddress import IPv4Network, ip_address
 from types import MappingProxyType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from mesosctl.model import DeclaredCluster, FirewallMode, Role, old_defaults
 from mesosctl.model.distribution import Capability
@@ -24,6 +24,9 @@ from mesosctl.model.state import ClusterState
 from mesosctl.settings.reader import KeyPath
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
+
+if TYPE_CHECKING:
+    from mesosctl.model.record import Record
 
 LONGEST_TASK_USER = 20
 """The maximum length of `hardening.task_user` if each Marathon group gets its own Unix account.
@@ -166,22 +169,27 @@ def apply_defaults(cluster: DeclaredCluster) -> DeclaredCluster:
     with_defaults = _with_defaults(cluster, withheld=())
     left_to_defaults = with_defaults.origins.defaulted
 
-    edition = cluster.defaults or _read_cached_edition(cluster)
-    if edition < EDITION:
-        with_defaults = _with_defaults(cluster, {old.key for old in old_defaults.list_old_defaults(cluster, edition)})
+    record = _read_cached_record(cluster)
+    recorded = old_defaults.identify_edition(cluster, record.edition) if record else EDITION
+    edition = cluster.defaults or recorded
+    withheld = {old.key for old in old_defaults.list_old_defaults(cluster, edition)}
+    # `defaults: 3` alone cannot secure an open cluster, which is one that has never issued a certificate.
+    if record and recorded < EDITION and not record.issued:
+        withheld.add("secure")
+
+    if withheld:
+        with_defaults = _with_defaults(cluster, withheld)
     origins = replace(with_defaults.origins, edition=edition, left_to_defaults=left_to_defaults)
     return replace(with_defaults, origins=origins)
 
 
-def _read_cached_edition(cluster: DeclaredCluster) -> int:
-    """Return the edition in this machine's copy of the cluster record. Without a copy, return today's."""
+def _read_cached_record(cluster: DeclaredCluster) -> Record | None:
     state = ClusterState(cluster.state_dir)
     if not state.record.exists():
-        return EDITION
+        return None
     from mesosctl.model.record import read_cached
 
-    record = read_cached(state)
-    return old_defaults.identify_edition(cluster, record.edition) if record else EDITION
+    return read_cached(state)
 
 
 def _with_defaults(cluster: DeclaredCluster, withheld: Collection[str]) -> DeclaredCluster:

@@ -126,13 +126,14 @@ class Document:
         mapping = self.node(path[:-1])
         if not isinstance(mapping, nodes.Mapping):
             raise UnsafeEdit
-        if self._is_in_braces(path):
+        if self.is_in_braces(path):
             start = self._text.index("{", self._offset(mapping.mark)) + 1
             entry = f"{format_flow(str(path[-1]))}: {written}{', ' if mapping.entries else ''}"
             return self._apply_splices([_Splice(start, start, entry)], {path: value})
 
         start = self._line_start(line or mapping.mark.line)
-        text = f"{' ' * (mapping.mark.column - 1)}{path[-1]}: {written}{self._newline}"
+        lines = f"{path[-1]}: {written}".split("\n")
+        text = "".join(f"{' ' * (mapping.mark.column - 1)}{line.rstrip()}{self._newline}" for line in lines)
         return self._apply_splices([_Splice(start, start, self._line_end_before(start) + text)], {path: value})
 
     @property
@@ -143,7 +144,7 @@ class Document:
     def without_key(self, path: KeyPath) -> Document:
         """Return the document without a key and its value."""
         start, end = self._locate_entry(path)
-        if not self._is_in_braces(path):
+        if not self.is_in_braces(path):
             return self._apply_splices([_Splice(start, end, "")], {path: _REMOVED})
 
         is_only_key = len(self.value(path[:-1])) == 1
@@ -169,7 +170,7 @@ class Document:
 
         changes = {(*path[:-1], key): value}
         if keep:
-            separator = ", " if self._is_in_braces(path) else self._line_end_before(end)
+            separator = ", " if self.is_in_braces(path) else self._line_end_before(end)
             return self._apply_splices([_Splice(end, end, separator + rewrite(copied_text))], changes)
         return self._apply_splices([_Splice(start, end, rewrite(copied_text))], {path: _REMOVED, **changes})
 
@@ -331,7 +332,7 @@ class Document:
             raise UnsafeEdit
         return parent.entries[path[-1]][0]
 
-    def _is_in_braces(self, path: KeyPath) -> bool:
+    def is_in_braces(self, path: KeyPath) -> bool:
         """Return whether a key is in a mapping such as `{a: 1, b: 2}`. A top-level key never counts as being in
         braces.
         """
@@ -343,7 +344,7 @@ class Document:
 
         The range consists of whole lines, unless the key is in braces.
         """
-        if self._is_in_braces(path):
+        if self.is_in_braces(path):
             key = self._find_key_node(path).mark
             return self._offset(key), self._offset(find_end_of_flow_entry(self._text, key))
         lines = self.line_numbers(path)

@@ -13,8 +13,8 @@ from mesosctl.model.origins import EDITION
 
 def with_old_values(cluster: DeclaredCluster, edition: int) -> bytes:
     """Return the cluster's inventory with today's defaults, and with the lines that keep an edition's settings."""
-    kept = ((old.key, old.value) for old in old_defaults.list_missing_lines(cluster, edition))
-    return edit.with_values(cluster.path, {"defaults": EDITION, **old_defaults.nest_values(kept)})
+    kept = ((old.key, old.commented_value) for old in old_defaults.list_missing_lines(cluster, edition))
+    return edit.with_lines(cluster.path, [("defaults", str(EDITION)), *kept])
 
 
 def describe_edits_for_rollback(cluster: Cluster) -> Iterator[str]:
@@ -23,7 +23,7 @@ def describe_edits_for_rollback(cluster: Cluster) -> Iterator[str]:
     The record keeps the cluster's edition until the upgrade is finalized, so 0.12.0 expects that edition again.
     """
     origins = cluster.origins
-    # 0.12.0 cannot remove a default flag of Marathon. It takes `null` for a flag without a value.
+    # 0.12.0 cannot remove a default flag of Marathon.
     deleted = [default.key for default in DEFAULTS if default.is_removed_flag(cluster)]
 
     edition = cluster.record.edition if cluster.record else EDITION

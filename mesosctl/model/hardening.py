@@ -42,7 +42,10 @@ class Hardening:
         "The Unix account for commands and pods that set no `user`. mesosctl creates it on the agents. With "
         "`null`, they run as root.",
         example="mesos-task",
-        cautions=[Caution(is_removed, "New tasks without a `user` will run as root.")],
+        cautions=[
+            Caution(is_removed, "New tasks without a `user` will run as root."),
+            Caution(is_added, "An app that needs root will fail when it next starts, unless it sets `user: root`."),
+        ],
     )
     group_users: bool = setting(
         False,

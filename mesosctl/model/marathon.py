@@ -49,7 +49,7 @@ class MarathonSettings:
         EMPTY_MAPPING,
         MapOf(flags.MARATHON_FLAG, MarathonFlagValue()),
         "Further flags of Marathon, without dashes. Give a flag that takes no value an empty one. Write a "
-        "password as env:NAME or file:PATH. `null` removes a default flag.",
+        "password as env:NAME or file:PATH. `[]` removes a default flag.",
         example="{task_launch_timeout: 300000}",
         common=True,
         cautions=[

@@ -9,6 +9,7 @@ cluster. Such a row has no edition.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -25,14 +26,24 @@ NO_EDITION = 0
 class OldDefault:
     key: str
     """The path of the key in the inventory, with dots."""
-    value: bool | str | None
-    """The old value. It is None where the key allows that, because `false` would silence the warnings of `check`."""
+    value: bool | str | tuple[()] | None
+    """The old value. It is None where the key allows that, because `false` would silence the warnings of `check`.
+
+    A flag is removed with an empty list, which 0.12.0 refuses. With `null`, that release would give Marathon a flag
+    without a value, and Marathon would not start.
+    """
     drawback: str
     """What a cluster lacks with the old value."""
     edition: int | None = None
     """The first edition that had the new default, or None if it was replaced after 0.12.0."""
     concerns: Callable[[DeclaredCluster], bool] = lambda cluster: True
     """Whether the change affects a cluster."""
+
+    @property
+    def commented_value(self) -> str:
+        """The value as YAML, with the drawback as a comment."""
+        text = self.value if isinstance(self.value, str) else json.dumps(self.value)
+        return f"{text}  # {self.drawback}"
 
 
 def _has_bundled_runtime(cluster: DeclaredCluster) -> bool:
@@ -72,12 +83,12 @@ OLD_DEFAULTS = (
     OldDefault("ingress.strict_paths", False, "the path /api also matches /api/../admin", 1),
     OldDefault("ingress.cookie_per_app", False, "apps on one host name share a cookie", 1),
     OldDefault("docker.live_restore", None, "a restart of Docker stops all containers", 2),
-    OldDefault("mesos.quick_detection", None, "a lost host's tasks are replaced much later", 2),
+    OldDefault("mesos.quick_detection", None, "a lost host's tasks are replaced later", 2),
     OldDefault("marathon.secrets", False, "apps cannot have secrets", 1),
-    OldDefault("marathon.flags.mesos_role", None, "apps cannot have persistent volumes", 1),
-    OldDefault("marathon.flags.mesos_authentication_principal", None, "without `secure`, no volumes either", 1),
-    OldDefault(_FEATURES, None, _WITHOUT_FEATURES, 1, _has_bundled_runtime),
-    OldDefault(_FEATURES, None, _WITHOUT_FEATURES, 2, lambda cluster: not _has_bundled_runtime(cluster)),
+    OldDefault("marathon.flags.mesos_role", (), "apps cannot have persistent volumes", 1),
+    OldDefault("marathon.flags.mesos_authentication_principal", (), "without `secure`, no volumes either", 1),
+    OldDefault(_FEATURES, (), _WITHOUT_FEATURES, 1, _has_bundled_runtime),
+    OldDefault(_FEATURES, (), _WITHOUT_FEATURES, 2, lambda cluster: not _has_bundled_runtime(cluster)),
 )
 
 

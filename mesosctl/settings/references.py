@@ -164,12 +164,17 @@ class PemSecretKind(CopiedSecretKind):
 class MarathonFlagValue(Free):
     """Reads the value of one of Marathon's flags as text.
 
-    A flag in `MARATHON_SECRETS` is read as a reference to a secret, and the result is the secret's value.
+    A flag in `MARATHON_SECRETS` is read as a reference to a secret, and the result is the secret's value. An empty
+    list means "no value", like `null`.
     """
+
+    def schema(self) -> dict[str, Any]:
+        return {"type": [*super().schema()["type"], "array"], "maxItems": 0}
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if path[-1] not in MARATHON_SECRETS:
-            return super().read(node, path, reader)
+            is_empty_list = isinstance(node, nodes.Sequence) and not node.items
+            return "" if is_empty_list else super().read(node, path, reader)
         secret = SecretKind().read(node, path, reader)
         if not isinstance(secret, Secret):
             return secret  # An error has been reported.

@@ -28,7 +28,7 @@ _SOME_GPUS = re.compile(r'(^|;)\s*gpus(\(.*?\))?:\s*0*[1-9]|"gpus"')
 
 
 def has_own_features(cluster: DeclaredCluster) -> bool:
-    """Return whether the inventory lists Marathon's features. With `null`, it only removes the default ones."""
+    """Return whether the inventory lists Marathon's features. With `[]`, it only removes the default ones."""
     return KEY in cluster.origins.stated and "enable_features" in cluster.marathon.flags
 
 

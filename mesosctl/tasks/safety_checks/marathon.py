@@ -103,7 +103,7 @@ def _explain_keeping_principal(name: str) -> str:
     if name:
         return f"set mesos.authentication.marathon or marathon.flags.mesos_authentication_principal to {name}"
     return (
-        "set marathon.flags.mesos_authentication_principal to null, and leave out mesos.authentication.marathon. "
+        "set marathon.flags.mesos_authentication_principal to [], and leave out mesos.authentication.marathon. "
         "`mesosctl secure` can give Marathon a principal"
     )
 

@@ -15,6 +15,10 @@ from mesosctl.tasks.marathon import gpus
 
 OLD_DEFAULTS = "old-defaults"
 _CONSENT = f"defaults: {EDITION}"
+_NEXT_STEPS = (
+    "If a colleague has added them, update your checkout instead. For the order in which to upgrade and to turn on the "
+    "protections, see `mesosctl explain docs/reference/defaults.md#move-a-cluster-to-todays-defaults`"
+)
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
@@ -28,25 +32,22 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     edition = cluster.defaults or old_defaults.identify_edition(cluster, recorded)
     is_stored = bool(cluster.record and cluster.record.revision)
 
-    if is_stored and cluster.origins.edition < EDITION <= recorded:
-        # Without the key, the old edition came from this machine's copy of the record, which is up to date by now.
-        fix = f"update your checkout of the inventory, or set `{_CONSENT}`" if cluster.defaults else "run this again"
+    if is_stored and cluster.origins.has_old_values and recorded >= EDITION:
+        # Unless the inventory chooses them, they came from this machine's copy of the record, which is now up to date.
+        is_chosen = (cluster.defaults or EDITION) < EDITION
+        fix = f"update your checkout of the inventory, or set `{_CONSENT}`" if is_chosen else "run this again"
         what = "the cluster has today's defaults, but the inventory was read with those of an earlier release"
         yield Problem(OLD_DEFAULTS, (), what, fix)
     elif edition < EDITION:
+        what = "the cluster has the defaults of an earlier release, and today's are safer"
+        yield _describe_choice(cluster, what, _list_present_values(cluster, facts, edition), _NEXT_STEPS)
+    elif is_stored and _would_secure_at_once(cluster, facts):
         yield _describe_choice(
             cluster,
-            "the cluster has the defaults of an earlier release, and today's are safer",
-            _list_present_values(cluster, facts, edition),
-            "To get a protection, leave out its line. `mesosctl plan` then shows what changes",
-        )
-    elif recorded < EDITION and _would_secure_at_once(cluster, facts):
-        yield _describe_choice(
-            cluster,
-            "the cluster runs without passwords and TLS, and turning them on at once would cut off its tasks",
+            "the cluster has no passwords and no TLS. The default would turn them on at once, which cuts off its "
+            "tasks, whereas `mesosctl secure` stops none",
             _list_present_values(cluster, facts, old_defaults.NO_EDITION),
-            "Then run `mesosctl upgrade`, `mesosctl upgrade --finalize` and `mesosctl secure`, which stops no task. "
-            "After that, delete the other lines to get those protections too",
+            _NEXT_STEPS,
         )
 
 
@@ -63,10 +64,11 @@ def _list_present_values(cluster: Cluster, facts: Mapping[str, Facts], edition: 
 
 
 def _would_secure_at_once(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether only the default turns `secure` on, in a cluster whose masters have run without it."""
-    masters = [host for host in facts.values() if host.mesos.master and host.mesos.master.started]
-    is_open = bool(masters) and not any(host.identity.authorities for host in masters)
-    return is_open and "secure" in cluster.origins.defaulted
+    """Return whether the inventory leaves `secure` to the default, although the cluster is open."""
+    has_started = any(host.mesos.master and host.mesos.master.started for host in facts.values())
+    has_certificates = bool(cluster.record and cluster.record.issued)
+    is_open = has_started and not has_certificates
+    return "secure" in cluster.origins.left_to_defaults and (is_open or not cluster.secure)
 
 
 def _check_later_changes(cluster: Cluster) -> Iterator[Problem]:
@@ -111,7 +113,7 @@ def _describe_choice(
     cluster: Cluster, what: str, kept: Sequence[OldDefault], next_step: str, *, may_be_accepted: bool = False
 ) -> Problem:
     """Return the refusal, with the lines to paste. They are not indented, because YAML's top level must not be."""
-    lines = old_defaults.format_lines((old.key, f"{_format_value(old.value)}  # {old.drawback}") for old in kept)
+    lines = old_defaults.format_lines((old.key, old.commented_value) for old in kept)
     if not may_be_accepted and cluster.defaults != EDITION:
         lines.insert(0, _CONSENT)
 
@@ -127,7 +129,3 @@ def _describe_choice(
 
     fix = "\n".join((f"{advice}:", "", *lines, "", f"    {next_step}"))
     return Problem(OLD_DEFAULTS, (), what, fix, may_be_accepted=may_be_accepted)
-
-
-def _format_value(value: bool | str | None) -> str:
-    return "null" if value is None else str(value).lower() if isinstance(value, bool) else value

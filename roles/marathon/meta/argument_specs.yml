@@ -274,7 +274,7 @@ argument_specs:
               flags:
                 type: dict
                 description: 'Further flags of Marathon, without dashes. Give a flag that takes no value
-                  an empty one. Write a password as env:NAME or file:PATH. C(null) removes a default flag.
+                  an empty one. Write a password as env:NAME or file:PATH. C([]) removes a default flag.
                   Example: C({task_launch_timeout: 300000}).'
               limits:
                 type: dict

@@ -1,5 +1,6 @@
 """A cluster with the defaults of an earlier release changes only when its operator has chosen."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -8,7 +9,7 @@ import yaml
 from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.inventory.defaults import DEFAULTS
 from mesosctl.inventory.load import load_inventory
-from mesosctl.inventory.old_inventories import describe_edits_for_rollback
+from mesosctl.inventory.old_inventories import describe_edits_for_rollback, with_old_values
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import DeclaredCluster, old_defaults
 from mesosctl.model.applied_settings import AppliedSettings, AppliedValue
@@ -62,7 +63,7 @@ def paste_lines(machine):
     """Follow the refusal."""
     (refusal,) = find_refusals(resolve(machine), {})
     _, lines, _ = refusal.fix.split("\n\n")
-    text = "".join(line for line in machine.inventory.read_text().splitlines(True) if not line.startswith("defaults"))
+    text = re.sub(r"defaults: [12]\n", "", machine.inventory.read_text())
     machine.check_out(f"{text}{lines}\n")
 
 
@@ -147,15 +148,40 @@ def test_the_lines_do_not_undo_what_a_colleague_has_turned_on(team):
     assert "enforce_cpus" not in refusal.fix
 
 
-def test_a_running_open_cluster_is_led_to_secure(team):
+def test_an_open_cluster_is_read_as_open_and_led_to_secure(team):
     set_up_as_earlier_release(team, HOSTS, NO_EDITION)
-    master = team.hosts["s1"]
-    master.facts = replace(master.facts, mesos=replace(master.facts.mesos, master=ServiceConfiguration(started=True)))
-    team.anna.check_out(f"{HOSTS}defaults: 3\n")
+    team.check_out(f"{HOSTS}defaults: 3\n")
+    assert not resolve(team.anna).secure
 
     refusal = team.anna.run("bootstrap -y", 4).text
     assert "secure: false #" in refusal
     assert "`mesosctl secure`" in refusal
+    paste_lines(team.anna)
+    team.anna.run("plan")
+
+
+def test_an_outdated_checkout_does_not_secure_a_running_cluster_at_once(team):
+    team.check_out(f"{HOSTS}secure: false\n")
+    team.anna.run("bootstrap -y")
+    master = team.hosts["s1"]
+    master.facts = replace(master.facts, mesos=replace(master.facts.mesos, master=ServiceConfiguration(started=True)))
+
+    team.ben.check_out(HOSTS)
+    assert "update your checkout" in team.ben.run("bootstrap -y", 4).text
+
+
+@pytest.mark.parametrize(
+    "sections",
+    ["", "marathon: {port: 81}\ntasks: {}\n", "marathon:\n    port: 81  # ours\n\n# Limits\ntasks:\n    log_files: 3"],
+)
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+def test_the_old_values_are_merged_into_any_layout(tmp_path, sections, newline):
+    cluster = load(tmp_path, (HOSTS + sections).replace("\n", newline))
+
+    text = with_old_values(cluster, NO_EDITION).decode()
+    assert f"hardening:{newline}  admin_credentials: null  # every principal" in text
+    assert text.count("\n") == text.count(newline)
+    assert not load(tmp_path, text).origins.defaulted
 
 
 def test_an_outdated_checkout_does_not_bring_old_defaults_back(team):
@@ -202,7 +228,7 @@ def load(tmp_path, text):
 
 
 def test_null_removes_only_a_default_flag_and_leaves_the_gpus_to_marathon(tmp_path):
-    flags = "marathon: {flags: {mesos_role: null, enable_features: null, disable_ha: null}}\n"
+    flags = "marathon: {flags: {mesos_role: null, enable_features: [], disable_ha: null}}\n"
     cluster = load(tmp_path, f"{LISTS}{flags}mesos: {{agent: {{resources: {{gpus: 1}}}}}}\n")
 
     assert gpus.complete_flags(cluster) == {

@@ -72,9 +72,9 @@ mesos:
 # Marathon: the hosts with the role marathon.
 marathon:
   flags:
-    mesos_role: null
-    mesos_authentication_principal: null
-    enable_features: null
+    mesos_role: []
+    mesos_authentication_principal: []
+    enable_features: []
 
 # What the hosts have, and this inventory does not say:
 # - 192.0.2.12: there must be more masters, so it is assumed to be one: correct that if it is not

@@ -84,6 +84,6 @@ mesos:
 # Marathon: the hosts with the role marathon.
 marathon:
   flags:
-    mesos_role: null
-    mesos_authentication_principal: null
-    enable_features: null
+    mesos_role: []
+    mesos_authentication_principal: []
+    enable_features: []

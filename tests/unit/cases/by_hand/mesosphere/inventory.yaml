@@ -95,9 +95,9 @@ marathon:
     http_credentials: env:MARATHON_HTTP_CREDENTIALS
     disable_ha: ""
     task_launch_timeout: 600000
-    mesos_role: null
-    mesos_authentication_principal: null
-    enable_features: null
+    mesos_role: []
+    mesos_authentication_principal: []
+    enable_features: []
 
 # What the hosts have, and this inventory does not say:
 # - m1: packages uses the proxy http://proxy.example.com:3128/, the inventory has one for all tools and
