@@ -21,18 +21,18 @@ HOSTS_NEED := $(shell sh tests/helpers/tiers/why-no-hosts.sh)
 REPORTS := $(VENV)/reports
 # With COMPLETE=1, as in CI, a skipped test is a failure.
 LEFT_OUT := $(BIN)/python -m tests.helpers.tiers.left_out $(if $(COMPLETE),--complete)
-# The newest Python that we support. It is pinned, like the newest ansible-core in tests/helpers/tiers/newest-tools.txt, so that
-# somebody else's release cannot break CI. `make test-slow PART=versions` tries whatever is newest today.
-NEWEST_PYTHON := 3.15.1
-NEWEST := $(VENV)/newest
+# The oldest Python that the runtime supports, which is Debian 12's, and a second virtual environment with it.
+HOST_VERSION := 3.11
+HOST_PYTHON ?= $(or $(wildcard /usr/bin/python$(HOST_VERSION)),python$(HOST_VERSION))
+HOST_VENV := $(VENV)/hosts
 FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 FOR_VIRTUAL_MACHINES := vagrant-libvirt libvirt-daemon-system libvirt-clients qemu-system-x86 qemu-utils dnsmasq-base \
 	e2fsprogs fdisk grub-common grub-pc-bin
 # With it, every pytest worker would compile the tests again, and every command of an earlier release its modules.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo demo-down test app-and-unit unit unit-newest newest unit-with-needs test-programs test-hosts test-slow compiled system fuzz
-.PHONY: lint lint-style lint-types lint-roles bench bench-runtime chaos coverage mutants docs constraints clean
+.PHONY: demo demo-down test app-and-unit unit test-runtime unit-with-needs test-programs test-hosts test-slow compiled system fuzz
+.PHONY: lint lint-style lint-types lint-runtime-types lint-roles bench bench-runtime chaos coverage mutants docs constraints clean
 
 ifneq ($(HOSTS_NEED),)
 demo: $(VENV)/.dev
@@ -77,10 +77,11 @@ app-and-unit: $(VENV)/.dev
 unit: $(VENV)/.dev  ## The unit tests that need nothing of the machine
 	$(UNIT_TESTS) -n auto --exitfirst -m 'not needs and not slow' --junitxml $(REPORTS)/unit.xml
 
-unit-newest: newest  ## The same on the newest Python
-	PYTHONHASHSEED=0 $(NEWEST)/bin/pytest --quiet tests/unit -n $(or $(WORKERS),auto) -m 'not needs and not slow' \
-		-p no:cacheprovider --junitxml $(REPORTS)/unit-newest.xml
-	@$(LEFT_OUT) $(REPORTS)/unit-newest.xml
+test-runtime: lint-runtime-types $(HOST_VENV)/.ready  ## mypy and the runtime's unit tests on the hosts' Python
+	tests=$$($(BIN)/python -m tests.helpers.tiers.runtime_tests) && PYTHONHASHSEED=0 PYTHONPATH=$(CURDIR) \
+		$(HOST_VENV)/bin/pytest --quiet $$tests -n $(or $(WORKERS),auto) -m 'not needs and not slow' \
+		-p no:cacheprovider --junitxml $(REPORTS)/runtime.xml
+	@$(LEFT_OUT) $(REPORTS)/runtime.xml
 
 unit-with-needs: $(VENV)/.ready
 	$(UNIT_TESTS) --quiet -m 'needs and not slow' --junitxml $(REPORTS)/unit-with-needs.xml
@@ -93,8 +94,7 @@ test-programs: $(if $(HOSTS_NEED),,system) compiled  ## ansible-lint, the manual
 	@$(LEFT_OUT) $(REPORTS)/unit-with-needs.xml $(REPORTS)/loopback.xml
 
 # Chromium drops its requests whenever a network interface appears, so the pages are tested after the labs.
-test-hosts: export MESOSCTL_TESTS_ANSIBLE = $(abspath $(NEWEST))/bin
-test-hosts: system compiled newest  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
+test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
 	sh tests/helpers/tiers/install-system-packages.sh $(FOR_HOSTS)
 	$(PYTEST) -n 2 -m 'hosts and not slow and not browser' --junitxml $(REPORTS)/hosts.xml --ignore tests/unit tests
 	$(PYTEST) -n 3 -m 'browser and not slow' --junitxml $(REPORTS)/browser.xml tests/integration
@@ -119,12 +119,12 @@ fuzz: $(VENV)/.ready  ## The unit tests with generated cases that are new each t
 	MESOSCTL_TESTS_BY_CHANCE=1 $(UNIT_TESTS)/marathon/releases
 	MESOSCTL_TESTS_BY_CHANCE=1 $(BIN)/pytest tests/unit --ignore tests/unit/marathon/releases
 
-# The newest Python measures branches with sys.monitoring, which hardly slows the tests. A failed test still leaves a report.
+# Python measures branches with sys.monitoring, which hardly slows the tests. A failed test still leaves a report.
 coverage: TESTS = tests/unit -m 'not needs and not slow'
-coverage: newest  ## The lines and branches that the unit tests reach; TESTS="pytest's arguments" for other tests
-	$(NEWEST)/bin/pip install --quiet --no-compile $(PINS) --group coverage
+coverage: $(VENV)/.dev  ## The lines and branches that the unit tests reach; TESTS="pytest's arguments" for other tests
+	$(BIN)/pip install --quiet --no-compile $(PINS) --group coverage
 	rm -rf build/coverage
-	PYTHONHASHSEED=0 $(NEWEST)/bin/pytest --quiet -n $(or $(WORKERS),auto) $(TESTS) --cov \
+	PYTHONHASHSEED=0 $(BIN)/pytest --quiet -n $(or $(WORKERS),auto) $(TESTS) --cov \
 		--cov-report html:build/coverage --cov-report json:build/coverage/report.json; \
 		status=$$?; $(BIN)/python -m tests.helpers.tiers.coverage_table build/coverage/report.json && exit $$status
 
@@ -138,7 +138,7 @@ mutants: $(VENV)/.dev  ## How many broken safety rules the unit tests of the las
 		$(if $(SEED),--seed $(SEED)) $(if $(SKIP),--skip $(SKIP)) $(if $(SIZE),--size $(SIZE))
 
 lint: lint-style $(VENV)/.ready
-	$(MAKE) --no-print-directory --jobs=2 --output-sync lint-types lint-roles
+	$(MAKE) --no-print-directory --jobs=2 --output-sync lint-types lint-runtime-types lint-roles
 
 lint-style: $(VENV)/.dev
 	$(BIN)/ruff check .
@@ -146,6 +146,10 @@ lint-style: $(VENV)/.dev
 
 lint-types: $(VENV)/.dev
 	$(NICE) $(BIN)/mypy
+
+# ruff notices newer syntax, but not a newer function of the standard library.
+lint-runtime-types: $(VENV)/.dev
+	$(BIN)/mypy --python-version $(HOST_VERSION) --package mesosctl.runtime --package mesosctl.shared
 
 lint-roles: $(VENV)/.ready
 	LC_ALL=C.UTF-8 PATH=$(CURDIR)/$(BIN):$$PATH $(BIN)/ansible-lint --offline roles
@@ -201,22 +205,16 @@ $(VENV)/docs/.ready: pyproject.toml constraints.txt
 # uv gets its own environment, because the old pins may contradict a changed pyproject.toml. setuptools builds mesosctl.
 constraints:  ## Renew constraints.txt with today's newest packages, for every supported Python
 	$(PYTHON) $(MAKE_VENV) $(VENV)/uv uv
-	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --group coverage --group mutation \
+	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --group runtime-tests --group coverage --group mutation \
 		--universal --python-version 3.11 --upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
 
 system:
 	@sh tests/helpers/tiers/install-system-packages.sh
 
-newest: $(NEWEST)/.python-$(NEWEST_PYTHON)
-
-# A second virtual environment, with the newest Python and the newest ansible-core. Its other packages have the same
-# versions as in the first, because hosts get the control machine's versions and both environments manage one lab.
-$(NEWEST)/.python-$(NEWEST_PYTHON): pyproject.toml constraints.txt tests/helpers/tiers/newest-tools.txt | $(VENV)/.ready
-	$(BIN)/python -m tests.helpers.tiers.install_python $(VENV)/python-pinned $(NEWEST_PYTHON)
-	$(VENV)/python-pinned/bin/python -m venv --clear $(NEWEST)
-	$(BIN)/pip freeze --exclude-editable --exclude ansible-core --exclude resolvelib >$(NEWEST)/constraints.txt
-	$(NEWEST)/bin/pip install --quiet --no-compile --constraint $(NEWEST)/constraints.txt \
-		--requirement tests/helpers/tiers/newest-tools.txt --editable '.[dev]'
+$(HOST_VENV)/.ready: pyproject.toml constraints.txt
+	@command -v $(HOST_PYTHON) >/dev/null || { echo "Python $(HOST_VERSION) is missing. On Debian 12, run: apt-get install python3-venv. Elsewhere, give its path as HOST_PYTHON." >&2; exit 1; }
+	$(HOST_PYTHON) $(MAKE_VENV) $(HOST_VENV) $(PINS)
+	$(HOST_VENV)/bin/pip install --quiet --no-compile $(PINS) --group runtime-tests
 	touch $@
 
 $(VENV)/.ready: $(VENV)/.dev

@@ -1,4 +1,7 @@
-"""What several folders of tests share: hosts of a throw-away lab, and a state folder of the test session's own."""
+"""What several folders of tests share: hosts of a throw-away lab, and a state folder of the test session's own.
+
+`make test-runtime` loads this file on the hosts' Python, which cannot read the toolkit. So only functions import that.
+"""
 
 from __future__ import annotations
 
@@ -7,16 +10,15 @@ import os
 import signal
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, contextmanager
+from typing import TYPE_CHECKING
 
 import pytest
 
-from mesosctl import lab
-from mesosctl.cli import GC_THRESHOLD
-from mesosctl.lab import ImageKind, Lab, Release, UserImage
-from mesosctl.lab.state import lab_state
 from tests.helpers.cases import limit_cases
-from tests.helpers.sites import bystanders, unit_health
-from tests.helpers.tiers import needs, slow_parts
+from tests.helpers.tiers import needs, runtime_tests, slow_parts
+
+if TYPE_CHECKING:
+    from mesosctl.lab import ImageKind, Lab, Release, UserImage
 
 try:
     import hypothesis
@@ -49,7 +51,7 @@ if not CHANCE:
 QUICK_JVM = "JVMFLAGS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 """Tests restart ZooKeeper before the optimizing compiler pays off. Vagrant's hosts and the benchmarks run without."""
 
-LabFactory = Callable[[str, int, ImageKind], Lab]
+LabFactory = Callable[[str, int, "ImageKind"], "Lab"]
 
 
 FAILED_STEPS = pytest.StashKey[dict[str, str]]()
@@ -67,7 +69,10 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.markexpr = "not needs and not slow"  # a bare `pytest` is `make unit`
     config.pluginmanager.register(HangGuard(config))
     _stop_ignoring_signals()
-    gc.set_threshold(GC_THRESHOLD)  # as it would be anyway once a test has run a command
+    if runtime_tests.CAN_IMPORT_TOOLKIT:
+        from mesosctl.cli import GC_THRESHOLD
+
+        gc.set_threshold(GC_THRESHOLD)  # as it would be anyway once a test has run a command
 
 
 def _stop_ignoring_signals() -> None:
@@ -151,18 +156,21 @@ def state_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 def _bystanders_are_untouched(request: pytest.FixtureRequest) -> Iterator[None]:
     yield
     if request.node.get_closest_marker("hosts"):
+        from tests.helpers.sites import bystanders
+
         bystanders.assert_untouched()
 
 
 @contextmanager
-def temporary_lab(
-    name: str, hosts: int, kind: ImageKind, release: Release | UserImage = Release.BOOKWORM
-) -> Iterator[Lab]:
+def temporary_lab(name: str, hosts: int, kind: ImageKind, release: Release | UserImage | None = None) -> Iterator[Lab]:
     """A lab with bystanders that goes away when the block ends. A small machine cannot carry all labs at once."""
+    from mesosctl import lab
+    from tests.helpers.sites import bystanders, unit_health
+
     needs.require(needs.HOSTS)
     full_name = f"t{os.getpid()}-{name}"
     try:
-        made = lab.up(full_name, hosts, kind, release=release)
+        made = lab.up(full_name, hosts, kind, release=release or lab.Release.BOOKWORM)
         for host in made.hosts:
             made.exec(host.name, ["systemctl", "set-environment", QUICK_JVM])
         with bystanders.living_on(made):
@@ -182,6 +190,8 @@ def make_lab(state_home: None) -> Iterator[LabFactory]:
 @pytest.fixture(scope="session")
 def plain_host(state_home: None) -> Iterator[Lab]:
     """A lab of one host as a minimal Debian installation leaves it. Tests use paths of their own below /srv."""
+    from mesosctl.lab import ImageKind
+
     with temporary_lab("plain", 1, ImageKind.PLAIN) as made:
         yield made
 
@@ -189,6 +199,8 @@ def plain_host(state_home: None) -> Iterator[Lab]:
 @pytest.fixture(scope="session")
 def one_host(state_home: None) -> Iterator[Lab]:
     """A lab of one host that gets several clusters, one after the other. Use it through `used_host`."""
+    from mesosctl.lab import ImageKind
+
     with temporary_lab("one", 1, ImageKind.BAKED) as made:
         yield made
 
@@ -196,6 +208,8 @@ def one_host(state_home: None) -> Iterator[Lab]:
 @pytest.fixture(scope="module")
 def used_host(one_host: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """That host, and a control machine that knows nothing but the lab. The module must end with `reset --data`."""
+    from mesosctl.lab.state import lab_state
+
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         known = lab_state(one_host.name).directory

@@ -11,7 +11,7 @@ import sys
 from mesosctl.errors import MesosctlError
 
 NEWEST_TESTED = "2.22.1"
-"""The version that tests/helpers/tiers/newest-tools.txt pins for CI."""
+"""The version that constraints.txt pins for CI."""
 
 
 class IncompatibleAnsibleError(MesosctlError):

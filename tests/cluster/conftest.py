@@ -22,7 +22,7 @@ from kazoo.retry import KazooRetry
 from mesosctl.errors import ExitCode
 from mesosctl.lab import Lab
 from tests.cluster.control_machines import with_mounts
-from tests.cluster.playbooks import NEWEST_ANSIBLE, play
+from tests.cluster.playbooks import play
 from tests.cluster.sites import Site, site_of
 from tests.helpers import forked
 from tests.helpers.sites import bystanders, lab_proxy
@@ -251,8 +251,8 @@ def open_cluster(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> 
 @pytest.fixture(scope="session")
 def cluster(open_cluster: Cluster) -> Cluster:
     """The same hosts, installed and started by the Ansible roles. All other labs are installed by `bootstrap`."""
-    assert play(open_cluster, "--check", programs=NEWEST_ANSIBLE)["h1"] > 5
+    assert play(open_cluster, "--check")["h1"] > 5
     assert open_cluster.status()["masters"]["leaders"] == []
 
-    assert play(open_cluster, programs=NEWEST_ANSIBLE)["h1"] > 5
+    assert play(open_cluster)["h1"] > 5
     return open_cluster

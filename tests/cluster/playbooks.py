@@ -15,8 +15,6 @@ if TYPE_CHECKING:
 
 ROLES = Path(__file__).parents[2] / "roles"
 BIN = Path(sys.executable).parent
-NEWEST_ANSIBLE = Path(os.environ.get("MESOSCTL_TESTS_ANSIBLE") or BIN).absolute()
-"""The programs of the environment in which CI has installed newest-tools.txt, or else of this one."""
 PLAIN = {"ANSIBLE_NOCOLOR": "1", "NO_COLOR": "1", "LC_ALL": "C.UTF-8"}
 """No colours; Ansible refuses to work in a locale that is not UTF-8."""
 
@@ -39,19 +37,17 @@ def run(
     return done.stdout
 
 
-def play(cluster: Cluster, *arguments: str, playbook: str = "site.yml", programs: Path = BIN) -> dict[str, int]:
-    """Run a playbook with the Ansible in the folder `programs`, and return `count_changes` of its output."""
-    return count_changes(run_playbook(cluster, *arguments, playbook=playbook, programs=programs))
+def play(cluster: Cluster, *arguments: str, playbook: str = "site.yml") -> dict[str, int]:
+    """Run a playbook and return `count_changes` of its output."""
+    return count_changes(run_playbook(cluster, *arguments, playbook=playbook))
 
 
-def run_playbook(
-    cluster: Cluster, *arguments: str, playbook: str = "site.yml", programs: Path = BIN, works: bool = True
-) -> str:
+def run_playbook(cluster: Cluster, *arguments: str, playbook: str = "site.yml", works: bool = True) -> str:
     """Run a playbook, and return what it prints."""
-    command = cluster.command(str(programs / "ansible-playbook"), playbook, *arguments)
+    command = cluster.command(str(BIN / "ansible-playbook"), playbook, *arguments)
     with tempfile.TemporaryDirectory() as sockets:  # below a site's home, their paths would be too long
         environment = cluster.environment() | {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
-        return run(command, ROLES, environment, programs=programs, works=works)
+        return run(command, ROLES, environment, works=works)
 
 
 def count_changes(screen: str) -> dict[str, int]:

@@ -11,11 +11,10 @@ from ipaddress import ip_address
 import pytest
 from cryptography.hazmat.primitives.serialization import PrivateFormat, pkcs12
 
-from mesosctl.operations.backup import sealed
-from tests.helpers.recordings import backup_keys, recorded
-from tests.unit.cli.command_line import cli, document
+from tests.helpers.tiers import runtime_tests
 
-__all__ = ["cli", "document"]  # fixtures
+if runtime_tests.CAN_IMPORT_TOOLKIT:
+    from tests.unit.toolkit_fixtures import *  # noqa: F403
 
 
 def is_elsewhere(connection, address):
@@ -85,21 +84,4 @@ def no_waiting_for_the_disk():
     """No unit test cuts the power. A call with a closed file still fails."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(os, "fsync", os.fstat)
-        yield
-
-
-@pytest.fixture(autouse=True, scope="package")
-def each_passphrase_is_stretched_once():
-    """That takes half a second, and tests open the same backup many times."""
-    derive = sealed._derive_keys
-    derived = {(recorded.PASSPHRASE, salt, backup_keys.COST): keys for salt, keys in backup_keys.read_keys().items()}
-
-    def remembered(passphrase, salt):
-        inputs = (passphrase.reveal(), salt, sealed.SCRYPT_COST)
-        if inputs not in derived:
-            derived[inputs] = derive(passphrase, salt)
-        return derived[inputs]
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(sealed, "_derive_keys", remembered)
         yield

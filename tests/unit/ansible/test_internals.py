@@ -54,9 +54,7 @@ def test_every_function_of_that_module_reports_an_incompatible_release():
 
 
 def test_the_message_and_the_manual_name_the_version_that_ci_tests():
-    (pin,) = re.findall(
-        r"^ansible-core==(\S+)$", (ROOT / "tests/helpers/tiers/newest-tools.txt").read_text(), re.MULTILINE
-    )
+    (pin,) = re.findall(r"^ansible-core==(\S+)$", (ROOT / "constraints.txt").read_text(), re.MULTILINE)
     message = str(IncompatibleAnsibleError("9.0.0", "a reason"))
 
     assert f"tested with ansible-core up to {pin}." in message

@@ -12,8 +12,7 @@ from mesosctl.tasks.mesos.python import OLDEST_PYTHON
 
 ROOT = Path(__file__).parents[3]
 SCRIPT = (ROOT / "mesosctl/facts/host.sh").read_text()
-[NEWEST_MINOR] = re.findall(r"(?m)^NEWEST_PYTHON := 3\.(\d+)", (ROOT / "Makefile").read_text())
-SUPPORTED = [f"python3.{minor}" for minor in range(OLDEST_PYTHON[1], int(NEWEST_MINOR) + 1)]
+SUPPORTED = [f"python3.{minor}" for minor in range(OLDEST_PYTHON[1], 16)]
 
 
 def find_pythons(folder, *installed):
