@@ -6,7 +6,7 @@
 #   MESOSCTL_PRIVATE_RUNNER    you have a runner with the tag debian-12
 
 # A cluster on virtual machines, checked with testinfra. It needs a runner with the shell executor on a machine with KVM,
-# Vagrant, vagrant-libvirt and Python 3.11 or newer, and with the tag vagrant. The first job builds the box, for which the
+# Vagrant, vagrant-libvirt and Python 3.15, and with the tag vagrant. The first job builds the box, for which the
 # runner needs sudo and the programs in docs/local.md#run-a-cluster-with-vagrant; or set MESOSCTL_VAGRANT_BOX to the address of a box.
 vagrant:
   tags: [vagrant]
@@ -17,12 +17,12 @@ vagrant:
     MESOSCTL_INVENTORY: inventory.vagrant.yaml
     VAGRANT_DEFAULT_PROVIDER: libvirt
   before_script:
-    - python3 -m venv .venv
+    - python3.15 -m venv .venv
     - . .venv/bin/activate
     - pip install .
     - |
       if [ -z "${MESOSCTL_VAGRANT_BOX:-}" ] && ! vagrant box list | grep '^mesosctl-vagrant '; then
-        sudo python3 vagrant/build.py libvirt
+        sudo .venv/bin/python vagrant/build.py libvirt
       fi
   script:
     - vagrant up
@@ -44,7 +44,7 @@ vagrant:
 
 # Lint, types and unit tests, on any runner with the Docker executor, such as GitLab's own.
 unit-tests:
-  image: python:3.11-bookworm
+  image: python:3.15-bookworm
   rules:
     - if: $CI_PIPELINE_SOURCE != "schedule"
   script:
@@ -106,4 +106,5 @@ slow-tests:
   rules:
     - if: $MESOSCTL_PRIVATE_RUNNER == "true" && $CI_PIPELINE_SOURCE == "schedule"
   script:
+    - make system python
     - make test-slow AGAIN=1 COMPLETE=1 PART=$PART

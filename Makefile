@@ -4,8 +4,10 @@
 VENV := .venv
 BIN := $(VENV)/bin
 LAB := demo
-# The distribution's Python, if it will do: hosts run that one, and it is a quarter faster than a plain build from source.
-PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib' 2>/dev/null && echo /usr/bin/python3 || echo python3)
+PYTHON ?= $(shell sh tests/helpers/tiers/find-python.sh)
+SYSTEM_PYTHON := $(or $(wildcard /usr/bin/python3),python3)
+REQUIRE_PYTHON = "$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null || \
+	{ echo "Python 3.15 is missing. To install it into $(VENV), run: make python" >&2; exit 1; }
 # Every package is pinned, so that somebody else's release breaks no checkout. UNPINNED=1 installs today's newest ones.
 PINS := $(if $(UNPINNED),,--constraint constraints.txt)
 BUILD_PINS := $(PINS:--constraint=--build-constraint)
@@ -32,7 +34,7 @@ FOR_VIRTUAL_MACHINES := vagrant-libvirt libvirt-daemon-system libvirt-clients qe
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo demo-down test app-and-unit unit test-runtime unit-with-needs test-programs test-hosts test-slow compiled system fuzz
-.PHONY: lint lint-style lint-types lint-runtime-types lint-roles bench bench-runtime chaos coverage mutants docs constraints clean
+.PHONY: lint lint-style lint-types lint-runtime-types lint-roles bench bench-runtime chaos coverage mutants docs constraints python clean
 
 ifneq ($(HOSTS_NEED),)
 demo: $(VENV)/.dev
@@ -157,7 +159,7 @@ lint-roles: $(VENV)/.ready
 # The peers get an environment without mesosctl, because pyinfra needs an older Paramiko.
 bench: system $(VENV)/.ready bench-runtime  ## Speed beside ansible-core, pyinfra and plain ssh, and that of the runtime
 	$(PYTHON) -m venv $(VENV)/peers
-	$(VENV)/peers/bin/pip install --quiet 'ansible-core>=2.17' 'pyinfra>=3.0'
+	$(VENV)/peers/bin/pip install --quiet 'ansible-core>=2.22' 'pyinfra>=3.0'
 	$(BIN)/python -m tests.bench.cluster --json bench-cluster.json
 	$(BIN)/python -m tests.bench --peers $(VENV)/peers/bin --json bench.json
 	$(BIN)/python -m tests.bench.growth
@@ -198,15 +200,25 @@ docs: $(VENV)/docs/.ready  ## The manual as a site with navigation and search, i
 	@echo "Open build/site/index.html in a browser."
 
 $(VENV)/docs/.ready: pyproject.toml constraints.txt
+	@$(REQUIRE_PYTHON)
 	$(PYTHON) $(MAKE_VENV) $(VENV)/docs $(PINS)
 	$(VENV)/docs/bin/pip install --quiet --no-compile $(PINS) --group docs
 	touch $@
 
 # uv gets its own environment, because the old pins may contradict a changed pyproject.toml. setuptools builds mesosctl.
-constraints:  ## Renew constraints.txt with today's newest packages, for every supported Python
+constraints:  ## Renew constraints.txt with today's newest packages
+	@$(REQUIRE_PYTHON)
 	$(PYTHON) $(MAKE_VENV) $(VENV)/uv uv
 	echo setuptools | $(VENV)/uv/bin/uv pip compile pyproject.toml - --extra test --group docs --group runtime-tests --group coverage --group mutation \
-		--universal --python-version 3.11 --upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
+		--universal --python-version 3.15 --upgrade --quiet --no-annotate --custom-compile-command 'make constraints' --output-file constraints.txt
+
+# The system's older Python only runs the installer.
+python: INSTALLER = $(VENV)/python-installer
+python:  ## Install Python 3.15 from conda-forge into .venv/python; needs no root
+	@$(SYSTEM_PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
+	$(SYSTEM_PYTHON) $(MAKE_VENV) $(INSTALLER) $(PINS) py-rattler
+	$(INSTALLER)/bin/python -m tests.helpers.tiers.install_python $(VENV)/python $$(cat .python-version)
+	rm -rf $(INSTALLER)
 
 system:
 	@sh tests/helpers/tiers/install-system-packages.sh
@@ -224,9 +236,8 @@ $(VENV)/.ready: $(VENV)/.dev
 # pip uses one core. Another one meanwhile compiles the modules, which each pytest worker would otherwise do.
 # Test modules are left out, because pytest compiles its own version of them.
 $(VENV)/.dev: pyproject.toml constraints.txt
-	@command -v $(PYTHON) >/dev/null || { echo "python3 is missing: apt-get install python3 python3-venv" >&2; exit 1; }
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed" >&2; exit 1; }
-	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
+	@$(REQUIRE_PYTHON)
+	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "Python has no module venv. Install it with: apt-get install python3.15-venv" >&2; exit 1; }
 	$(PYTHON) $(MAKE_VENV) $(VENV) $(PINS)
 	$(BIN)/python -m compileall -qq -x /test_ mesosctl tests/helpers tests/unit & $(INSTALL) '.[dev]' && wait
 	touch $@

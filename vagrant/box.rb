@@ -52,7 +52,7 @@ module Box
     source = built(release, folder)
     return if vm.box || vm.config.vm.box != source.name || File.exist?(source.url)
 
-    "There is no box yet. Build it with: sudo python3 vagrant/build.py libvirt #{release}\n" \
+    "There is no box yet. Build it with: sudo python3.15 vagrant/build.py libvirt #{release}\n" \
       "Or set MESOSCTL_VAGRANT_BOX to the address of a box file; see docs/local.md#run-a-cluster-with-vagrant."
   end
 
@@ -66,6 +66,6 @@ module Box
     listed = Vagrant::Util::Subprocess.execute("docker", "images", "--quiet", image(release), env: Vagrant.original_env)
     return unless listed.exit_code.zero? && listed.stdout.empty?
 
-    "There is no image yet. Build it with: sudo python3 vagrant/build.py docker #{release}"
+    "There is no image yet. Build it with: sudo python3.15 vagrant/build.py docker #{release}"
   end
 end

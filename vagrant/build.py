@@ -1,9 +1,9 @@
 """Makes what the Vagrantfile starts machines from. Run as root:
 
-    python3 vagrant/build.py docker     the image of the provider docker; for Debian 13: docker trixie
-    python3 vagrant/build.py libvirt    a box for the provider libvirt; for Debian 13: libvirt trixie
+    python3.15 vagrant/build.py docker     the image of the provider docker; for Debian 13: docker trixie
+    python3.15 vagrant/build.py libvirt    a box for the provider libvirt; for Debian 13: libvirt trixie
 
-Any Python 3.11 or newer will do. The image already has the packages that a bootstrap installs, like the hosts of
+It needs no Python package. The image already has the packages that a bootstrap installs, like the hosts of
 `mesosctl lab`. The box is a bare server, so that a bootstrap has to install them. It has one disk of 10 GB with an ext4
 file system; GRUB starts it from the gap before the first partition.
 """
@@ -23,8 +23,8 @@ from functools import partial
 from pathlib import Path
 from typing import IO
 
-if sys.version_info < (3, 11):  # noqa: UP036
-    sys.exit("error: building needs Python 3.11 or newer; name one instead of python3, such as python3.11")
+if sys.version_info < (3, 15):
+    sys.exit("error: building needs Python 3.15. Run `make python`, and then this with .venv/python/bin/python3.15")
 
 # sudo does not find the Python that pipx made for mesosctl. The modules below need only the standard library, so they
 # come from this checkout, in which root must leave no files.

@@ -19,21 +19,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - runner: ubuntu-24.04 # with its own Python, 3.12
-          - runner: ubuntu-24.04-arm
-          - {runner: ubuntu-24.04, python: "3.11"}
-          - {runner: ubuntu-24.04, python: "3.13"}
-          - {runner: ubuntu-24.04, python: "3.14"}
-          - {runner: ubuntu-24.04, python: "3.15"}
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
-        if: matrix.python
         with:
-          python-version: ${{ matrix.python }}
-      # Without PYTHON, make would prefer the distribution's Python to the one that the previous step has installed.
-      - run: make test COMPLETE=1 PYTHON=python3
+          python-version-file: .python-version
+      - run: make test COMPLETE=1
   readme:
     # These systems have never been tried, and their images change without us, so they do not decide about a push.
     if: github.event_name != 'pull_request'
@@ -52,10 +44,13 @@ jobs:
           - rockylinux/rockylinux:10
     steps:
       - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: Install mesosctl, the proxy and the app's image
         run: |
           sudo apt-get update
-          sudo apt-get install --yes --no-install-recommends python3-venv tinyproxy-bin
+          sudo apt-get install --yes --no-install-recommends tinyproxy-bin
           make .venv/.dev
           docker pull nginx
       - name: Run the README's commands on two hosts behind a proxy

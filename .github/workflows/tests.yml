@@ -62,4 +62,5 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
+      - run: make system python
       - run: make test-slow AGAIN=1 COMPLETE=1 PART=${{ matrix.part }}

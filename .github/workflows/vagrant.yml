@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version-file: .python-version
       - name: Install Vagrant and libvirt
         run: |
           curl -fsSL https://apt.releases.hashicorp.com/gpg | sudo gpg --batch --yes --dearmor -o /usr/share/keyrings/hashicorp.gpg
@@ -42,7 +42,7 @@ jobs:
           sudo apt-get install -y mmdebstrap debian-archive-keyring e2fsprogs fdisk grub-common grub-pc-bin qemu-utils
           # mmdebstrap trusts the keys that this machine's apt trusts.
           sudo cp /usr/share/keyrings/debian-archive-keyring.gpg /etc/apt/trusted.gpg.d/
-          sudo python3 vagrant/build.py libvirt
+          sudo "$(command -v python3.15)" vagrant/build.py libvirt
       - name: Make the machines, and a cluster on them
         run: |
           vagrant up

@@ -12,12 +12,13 @@ import hashlib
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 
+HOST_PYTHON = "/usr/bin/python3.11"
+"""The clients run on the hosts' Python. The parser cannot be compiled for the toolkit's."""
 TOOLS = ("cython==0.29.37", "setuptools==75.8.0", "wheel==0.45.1")
 PARSER = "http-parser==0.9.0"
 PACKAGES = ("pymesos==0.3.15", "six==1.17.0", "addict==2.4.0", "kazoo==2.11.0")
@@ -41,7 +42,7 @@ def marathon_interpreter() -> Path:
 
 
 def _environment(name: str, packages: tuple[str, ...], make: Callable[[Path], None]) -> Path:
-    pins = "\n".join((sys.version, *packages))
+    pins = "\n".join((HOST_PYTHON, *packages))
     cache_home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
     folder = cache_home / "mesosctl-tests" / f"{name}-{hashlib.sha256(pins.encode()).hexdigest()[:12]}"
     folder.parent.mkdir(parents=True, exist_ok=True)
@@ -55,7 +56,7 @@ def _environment(name: str, packages: tuple[str, ...], make: Callable[[Path], No
 
 
 def _make(folder: Path) -> None:
-    _run([sys.executable, "-m", "venv", str(folder)])
+    _run([HOST_PYTHON, "-m", "venv", str(folder)])
     pip = [str(folder / "bin" / "python"), "-m", "pip", "--disable-pip-version-check", "--quiet"]
     _run([*pip, "install", *TOOLS])
     with tempfile.TemporaryDirectory() as name:
@@ -72,7 +73,7 @@ def _make(folder: Path) -> None:
 
 
 def _make_marathon(folder: Path) -> None:
-    _run([sys.executable, "-m", "venv", str(folder)])
+    _run([HOST_PYTHON, "-m", "venv", str(folder)])
     pip = [str(folder / "bin" / "python"), "-m", "pip", "--disable-pip-version-check", "--quiet"]
     _run([*pip, "install", *MARATHON_PACKAGES])
 

@@ -70,10 +70,18 @@ def desk_on_host(lab: Lab, host: str, account: str, home: Path) -> Desk:
     return Desk(home, os.environ, runner=(*shell, without_colours))
 
 
+def install_python(lab: Lab, host: str) -> str:
+    """Copy this Python to a host, whose own is too old, and return its path. It is not on the host's PATH."""
+    program = f"bin/python{sysconfig.get_python_version()}"
+    files = subprocess.check_output(["tar", "-c", "--exclude=site-packages", "-C", sys.base_prefix, program, "lib"])
+    sh(lab, host, f"mkdir -p {INSTALLED}-python; tar -x -C {INSTALLED}-python", files)
+    return f"{INSTALLED}-python/{program}"
+
+
 def install_mesosctl(lab: Lab, host: str) -> None:
-    """Copy the working tree's package to a host, with the dependencies that it has here. The Pythons must match."""
+    """Copy the working tree's package to a host, with the dependencies that it has here, and with this Python."""
     packages = f"{INSTALLED}/lib/python{sysconfig.get_python_version()}/site-packages"
-    sh(lab, host, f"python3 -m venv --without-pip {INSTALLED}; test -d {packages}")
+    sh(lab, host, f"{install_python(lab, host)} -m venv --without-pip {INSTALLED}; test -d {packages}")
 
     dependencies = sorted(_files_of_dependencies("mesosctl"))
     sources = ["-C", sysconfig.get_path("purelib"), *dependencies, "-C", str(ROOT), "mesosctl"]

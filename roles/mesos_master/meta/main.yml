@@ -4,7 +4,7 @@ galaxy_info:
   namespace: mesosctl
   description: Mesos masters, as mesosctl bootstrap sets them up
   license: Apache-2.0
-  min_ansible_version: "2.17"
+  min_ansible_version: "2.22"
   platforms:
     - name: Debian
       versions: [bookworm]

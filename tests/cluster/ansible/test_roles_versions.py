@@ -31,8 +31,6 @@ def choose_newest():
 
 
 def choose_lowest():
-    if sys.version_info >= (3, 13):
-        pytest.skip("needs Python 3.11 or 3.12, because the lowest allowed ansible-core supports no newer one")
     (lowest,) = re.findall(r'"ansible-core>=([\d.]+)"', (SOURCE / "pyproject.toml").read_text())
     return sys.executable, f"ansible-core=={lowest}"
 

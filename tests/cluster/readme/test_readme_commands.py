@@ -37,7 +37,7 @@ from tests.helpers.waiting import eventually
 ROOT = Path(__file__).parents[3]
 CLONE = ("README.md", "CHANGELOG.md", "pyproject.toml", "mesosctl", "examples", "docs")
 """What of the repository the commands need."""
-INSTALL = "pipx install ."
+INSTALL = "pipx install --python python3.15 ."
 BOOTSTRAP = "mesosctl bootstrap inventory.yaml"
 START = "mesosctl start-cluster"
 SET_PROXY = "mesosctl proxy set"

@@ -98,7 +98,7 @@ def test_the_chain(desk: Desk) -> None:
 @pytest.mark.slow
 def test_vagrant_up_ends_with_a_running_cluster_whose_logs_can_be_kept(desk: Desk, tmp_path: Path) -> None:
     said = desk.run("vagrant", "up", expect=1, MESOSCTL_VAGRANT_RELEASE="unbuilt")
-    assert "sudo python3 vagrant/build.py docker unbuilt" in said
+    assert "sudo python3.15 vagrant/build.py docker unbuilt" in said
     assert "box.rb" not in said, "there is a backtrace"
 
     desk.run(*BUILD)

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.lab import ImageKind, Lab, Release
+from tests.cluster.control_machines import install_python
 from tests.conftest import temporary_lab
 from tests.helpers.sites.open_inventory import format_open_inventory
 
@@ -18,10 +19,7 @@ pytestmark = pytest.mark.slow
 SOURCE = Path(__file__).parents[3]
 INSTALL = """
 set -e
-export DEBIAN_FRONTEND=noninteractive
-apt-get -q update
-apt-get -y -q install --no-install-recommends python3-venv
-python3 -m venv /opt/mesosctl
+{python} -m venv /opt/mesosctl
 /opt/mesosctl/bin/pip install -q /root/source
 """
 
@@ -57,7 +55,7 @@ def test_a_control_machine_with_another_python(labs: dict[Release, Lab], local: 
     here, there = labs[local], labs[hosts]
     files = subprocess.run(["git", "archive", "HEAD"], cwd=SOURCE, capture_output=True, check=True).stdout
     on(here, "mkdir -p /root/source && tar x -C /root/source", files)
-    on(here, INSTALL)
+    on(here, INSTALL.format(python=install_python(here, "h1")))
     on(here, "umask 077; cat >/root/key", there.key.read_bytes())
     inventory = format_open_inventory(there.read_inventory()).replace(str(there.key), "/root/key")
     on(here, "cat >/root/inventory.yaml", inventory.encode())

@@ -4,6 +4,7 @@
 mesosctl, and is much slower at reading an index. So it is only run from its wheel, to fetch its successor.
 """
 
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -19,6 +20,11 @@ def find_pip_wheel() -> Path | None:
 
 def make_venv(folder: Path, install_arguments: list[str]) -> int:
     """Create the environment, with further arguments for `pip install`, and return pip's exit code."""
+    # `venv` would keep the links to another Python. The folder may also hold other environments, and Python itself.
+    if (folder / "bin/python").resolve() != Path(sys.executable).resolve():
+        for name in ("bin", "lib"):
+            shutil.rmtree(folder / name, ignore_errors=True)
+
     wheel = find_pip_wheel()
     venv.create(folder, symlinks=True, with_pip=wheel is None)
 

@@ -13,7 +13,6 @@ import shutil
 import socket
 import subprocess
 import sys
-import sysconfig
 from fnmatch import fnmatch
 from pathlib import Path
 
@@ -55,7 +54,7 @@ OF_TESTS = {
     "integration/volumes/test_persistent_volume.py::test_a_pod": (HOSTS,),
     "integration/proxy/test_proxy_ca.py::test_downloads": (ROOT, SQUID),
     "integration/proxy/test_proxy_trial": (SQUID, CNTLM, "tinyproxy", "curl", "wget", "git", "strace", "apt-get"),
-    "integration/runtime/test_pymesos": ("gcc", f"{sysconfig.get_path('include')}/Python.h"),
+    "integration/runtime/test_pymesos": ("gcc", "/usr/include/python3.11/Python.h"),
     "integration/runtime/test_task_processes.py::*its_secrets": (HOSTS,),
     "integration/security/test_task_user": (HOSTS,),
     "integration/health/test_testinfra_backend": (ROOT, "/usr/sbin/sshd", "ssh", "sudo", "ip", "ps", "dpkg-query"),

@@ -123,7 +123,7 @@ def test_the_manual_shows_the_commands_of_the_ci_job() -> None:
     _, *commands = yaml.safe_load((ROOT / ".gitlab-ci.yml").read_text())["vagrant"]["script"]
     assert typed == [
         "export MESOSCTL_INVENTORY=inventory.vagrant.yaml",
-        "sudo python3 vagrant/build.py docker",
+        "sudo python3.15 vagrant/build.py docker",
         "vagrant up --provider=docker",
         *commands,
     ]

@@ -3,15 +3,14 @@
 import tomllib
 from pathlib import Path
 
-import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).parents[3]
 
 
-def read_pins(python):
-    """Return the pinned version of each package for this Python. A line with an option or a URL raises an error."""
+def read_pins():
+    """Return the pinned version of each package. A line with an option or a URL raises an error."""
     pins = {}
     for line in (ROOT / "constraints.txt").read_text().splitlines():
         if line.startswith("#"):
@@ -19,7 +18,7 @@ def read_pins(python):
         pin = Requirement(line)
         (specifier,) = pin.specifier
         assert specifier.operator == "=="
-        if pin.marker is None or pin.marker.evaluate({"python_full_version": python}):
+        if pin.marker is None or pin.marker.evaluate():
             pins[pin.name] = specifier.version
     return pins
 
@@ -35,8 +34,7 @@ def read_requirements():
     return [Requirement(line) for group in groups for line in group if not line.startswith("mesosctl")]
 
 
-@pytest.mark.parametrize("python", ["3.11.2", "3.12.0", "3.13.0", "3.14.0", "3.15.0"])
-def test_each_requirement_is_pinned_within_its_range(python):
-    pins = read_pins(python)
+def test_each_requirement_is_pinned_within_its_range():
+    pins = read_pins()
     for requirement in read_requirements():
         assert pins[canonicalize_name(requirement.name)] in requirement.specifier
