@@ -136,7 +136,7 @@ fi
 # note_python PATH: notes an interpreter's version. Fails if it was built without a library that the runtime needs.
 note_python() {
 	_real=
-	for _file in /usr/bin/python3.9 /usr/bin/python3.11 /usr/bin/python3.12 /usr/bin/python3.13 /usr/bin/python3.14; do
+	for _file in /usr/bin/python3.[0-9] /usr/bin/python3.[0-9][0-9]; do
 		# shellcheck disable=SC3013 # dash and bash have it
 		if [ ! -L "$_file" ] && [ ! -L /usr/bin ] && [ "$_file" -ef "$1" ]; then _real=${_real:-$_file}; fi
 	done
@@ -144,13 +144,27 @@ note_python() {
 	_out=$("$1" -I -S -B -c 'import _bz2, _ctypes, _hashlib, _lzma, _ssl, sys, zlib; print("Python", sys.version.split()[0])' 2>/dev/null) &&
 		note python "$_real $_out"
 }
+# list_python_names: sets $_names to python3 and each version from 3.11 to the newest on PATH. The runtime uses the first
+# suitable one. Versions after 3.14 come last and oldest first, so that installing one never moves a running cluster.
+list_python_names() {
+	_rest=$PATH: _names='' _minor=11
+	while [ -n "$_rest" ]; do
+		for _file in "${_rest%%:*}"/python3.[1-9][0-9]; do
+			while [ -x "$_file" ] && [ "$_minor" -le "${_file##*.}" ]; do
+				if [ "$_minor" -le 14 ]; then _names="python3.$_minor $_names"; else _names="$_names python3.$_minor"; fi
+				_minor=$((_minor + 1))
+			done
+		done
+		_rest=${_rest#*:}
+	done
+	_names="python3 $_names"
+}
 if [ "$python" = 1 ]; then
+	list_python_names
 	_real=
-	# The runtime uses the first suitable interpreter. python3.15 is last, because otherwise an existing cluster that
-	# has it installed beside an older Python would switch to it.
-	for _name in python3 python3.14 python3.13 python3.12 python3.11 python3.15; do
+	for _name in $_names; do
 		# python3 is usually a link to one of the others
-		if locate $_name && [ "$_path" != "$_real" ]; then note_python "$_path" || note_python /usr/bin/$_name; fi
+		if locate "$_name" && [ "$_path" != "$_real" ]; then note_python "$_path" || note_python "/usr/bin/$_name"; fi
 	done
 	if _libc=$(getconf GNU_LIBC_VERSION 2>/dev/null); then
 		note libc "$_libc"
