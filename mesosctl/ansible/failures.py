@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleTemplateError
+from ansible.errors import AnsibleActionFail, AnsibleTemplateError
 
 from mesosctl.errors import InventoryError, MesosctlError
 
@@ -20,9 +20,6 @@ def as_task_failure() -> Iterator[None]:
     Every action uses this around the code that evaluates variables or calls mesosctl.
     """
     try:
-        # Convert a template error to an InventoryError first, and only then to a task failure. Before Ansible 2.19, a
-        # failed task also shows the exception that was being handled, and the original template error may quote a
-        # secret.
         with hide_template_values():
             yield
     except MesosctlError as error:
@@ -38,11 +35,7 @@ def hide_template_values() -> Iterator[None]:
     """
     try:
         yield
-    except AnsibleError as error:
-        # Before version 2.19, most errors in templates have no class of their own.
-        if not isinstance(error, AnsibleTemplateError) and "while templating" not in str(error):
-            raise
-
+    except AnsibleTemplateError as error:
         undefined = UNDEFINED.findall(error.message)
         reason = undefined[-1] if undefined else "a template or a lookup fails (a password with {{ needs !unsafe)"
         raise InventoryError(

@@ -165,8 +165,8 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
     from ansible.executor.task_executor import TaskExecutor
 
     templar = create_templar(action, variables)
-    # Since ansible-core 2.19, `Templar` is a wrapper, and Ansible's internal methods expect the engine inside it.
-    engine = getattr(templar, "_engine", templar)
+    # `Templar` is a wrapper, and Ansible's internal methods expect the engine inside it.
+    engine = templar._engine
 
     # Start from the play's original connection settings, which the worker process keeps as `_play_context`. The
     # action's own `_play_context` is only a fallback. In that copy, the address and passwords of the action's host have
@@ -182,11 +182,10 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
         The class skips the real constructor, whose arguments differ between releases.
         """
 
-        # Since ansible-core 2.21, `_task` is a read-only property. A class attribute can still override it.
+        # `_task` is a read-only property. A class attribute can still override it.
         _task = action._task
         _play_context = play_context
         _shared_loader_obj = action._shared_loader_obj
-        _new_stdin = None
 
         def __init__(self) -> None: ...
 

@@ -18,7 +18,6 @@ class IncompatibleAnsibleError(MesosctlError):
     """A private part of Ansible does not work as `mesosctl.ansible.internals` expects."""
 
     def __init__(self, installed_version: str, reason: str) -> None:
-        # An upper bound instead of a pin lets pip choose an older release if this Python is too old for the newest one.
         command = shlex.join([sys.executable, "-m", "pip", "install", "--upgrade", f"ansible-core<={NEWEST_TESTED}"])
         super().__init__(
             f"a call to an internal interface of ansible-core {installed_version} failed ({reason})",

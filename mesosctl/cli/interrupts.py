@@ -3,8 +3,6 @@
 Python raises KeyboardInterrupt in whatever code is running. Inside Paramiko or `threading`, that can leave a lock held
 or a packet half sent, so that the command's cleanup waits forever. Inside a finalizer, such as `__del__` or the
 callback of a weak reference, Python only reports the exception, and the command carries on.
-
-Before Python 3.13, the finalizer of a file-like object does not even report it. Such objects must be closed explicitly.
 """
 
 from __future__ import annotations

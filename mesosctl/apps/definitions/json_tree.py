@@ -32,13 +32,6 @@ def explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
         fix = 'put it in quotes, even if it stands for a number: "${var.NAME}"'
         return UsageError("is not valid JSON: a variable without quotes", where=place, fix=fix)
 
-    # Look for a trailing comma. In Python 3.13, `error.pos` points to the comma. In earlier versions, it points to the
-    # closing bracket.
-    before, comma, _ = error.doc[: error.pos + 1].rpartition(",")
-    after_comma = error.doc[len(before) + 1 :]
-    if comma and after_comma.lstrip().startswith(("}", "]")):
-        return UsageError("is not valid JSON: JSON has no comma after the last item", where=place, fix="remove it")
-
     return UsageError(f"is not valid JSON: {error.msg}", where=place)
 
 

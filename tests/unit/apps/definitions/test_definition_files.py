@@ -61,7 +61,7 @@ def test_an_invisible_character_within_a_value_is_kept_with_a_warning(tmp_path: 
         ("app.yaml", "```yaml\nid: web\n```", "Markdown"),
         ("job.yaml", "id: dump\ncron: @daily", "in quotes"),
         ("job.yaml", "id: dump\ncron: */5 * * * *", "in quotes"),
-        ("app.json", '{"id": "web",\n}', "no comma after the last item"),
+        ("app.json", '{"id": "web",\n}', "trailing comma"),
     ],
 )
 def test_a_common_slip_of_syntax_has_its_fix(tmp_path: Path, name: str, text: str, fix: str) -> None:
