@@ -223,10 +223,13 @@ python:  ## Install Python 3.15 from conda-forge into .venv/python; needs no roo
 system:
 	@sh tests/helpers/tiers/install-system-packages.sh
 
+# Hosts get the operator's versions of the runtime's libraries, so this fails if a pinned one drops the hosts' Python.
+# rpds-py has done so, but only the tests' jsonschema needs it.
 $(HOST_VENV)/.ready: pyproject.toml constraints.txt
 	@command -v $(HOST_PYTHON) >/dev/null || { echo "Python $(HOST_VERSION) is missing. On Debian 12, run: apt-get install python3-venv. Elsewhere, give its path as HOST_PYTHON." >&2; exit 1; }
 	$(HOST_PYTHON) $(MAKE_VENV) $(HOST_VENV) $(PINS)
-	$(HOST_VENV)/bin/pip install --quiet --no-compile $(PINS) --group runtime-tests
+	grep -v '^rpds-py=' constraints.txt >$(HOST_VENV)/constraints.txt
+	$(HOST_VENV)/bin/pip install --quiet --no-compile $(PINS:constraints.txt=$(HOST_VENV)/constraints.txt) --group runtime-tests
 	touch $@
 
 $(VENV)/.ready: $(VENV)/.dev
