@@ -147,6 +147,8 @@ def state_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Keys, known hosts, locks and audit logs of the tests go to a folder that pytest removes."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        # Tests change HOME. They still share the cache, so that the hosts' libraries are downloaded only once.
+        patch.setenv("XDG_CACHE_HOME", os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"))
         patch.delenv("MESOSCTL_STATE", raising=False)
         patch.delenv("MESOSCTL_INVENTORY", raising=False)
         yield
@@ -165,9 +167,10 @@ def _bystanders_are_untouched(request: pytest.FixtureRequest) -> Iterator[None]:
 def temporary_lab(name: str, hosts: int, kind: ImageKind, release: Release | UserImage | None = None) -> Iterator[Lab]:
     """A lab with bystanders that goes away when the block ends. A small machine cannot carry all labs at once."""
     from mesosctl import lab
-    from tests.helpers.sites import bystanders, unit_health
+    from tests.helpers.sites import bystanders, host_libraries, unit_health
 
     needs.require(needs.HOSTS)
+    host_libraries.ensure_cached()
     full_name = f"t{os.getpid()}-{name}"
     try:
         made = lab.up(full_name, hosts, kind, release=release or lab.Release.BOOKWORM)

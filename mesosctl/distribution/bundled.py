@@ -28,15 +28,14 @@ import io
 import itertools
 import os
 import tarfile
-import tempfile
+import zipfile
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 
 from mesosctl import __version__
-from mesosctl.distribution import dependencies
+from mesosctl.distribution import dependencies, library_cache
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
@@ -106,14 +105,20 @@ def attach_bundles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     Hosts that do not run the runtime, such as hosts with Apache Mesos, need no bundle. Bundles that are not cached are
     packed first. Raises MesosctlError if that fails.
     """
-    bundles: dict[Platform, Bundle] = {}
-    for host in cluster.hosts:
-        host_facts = facts.get(host.name)
-        if not host_facts or not runs_bundled(cluster, host, host_facts):
-            continue
-        if (platform := platform_of(host, host_facts)) and platform not in bundles:
-            bundles[platform] = _ensure_cluster_bundle(cluster, platform)
-    return replace(cluster, bundles=bundles)
+    platforms = _list_platforms(cluster, facts)
+    return replace(cluster, bundles={platform: _ensure_cluster_bundle(cluster, platform) for platform in platforms})
+
+
+def attach_placeholders(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Like `attach_bundles`, but pack nothing. That is enough for a dry run on hosts that have no runtime yet."""
+    placeholder = Bundle(cluster.state_dir / "bundles/pending.tar.gz", sha256="pending", version=__version__)
+    return replace(cluster, bundles=dict.fromkeys(_list_platforms(cluster, facts), placeholder))
+
+
+def _list_platforms(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Platform]:
+    hosts = [host for host in cluster.hosts if host.name in facts and runs_bundled(cluster, host, facts[host.name])]
+    platforms = (platform_of(host, facts[host.name]) for host in hosts)
+    return list(dict.fromkeys(platform for platform in platforms if platform))
 
 
 @once_per_cluster
@@ -129,32 +134,31 @@ def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = No
     files are packed. Otherwise the dependencies are downloaded, possibly through the proxy of `cluster`. Raises
     MesosctlError if the download or the packing fails.
     """
-    with ExitStack() as stack:
-        try:
-            folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-            mark = folder / f"{_fingerprint_inputs(platform)}.sha256"
-            if mark.exists():
-                cached = folder / f"{mark.read_text()}.tar.gz"
-                if _is_intact(cached):
-                    # The mark's modification time records the last use, for `_evict_old_bundles`.
-                    os.utime(mark)
-                    return _read_bundle(cached)
+    try:
+        folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        mark = folder / f"{_fingerprint_inputs(platform)}.sha256"
+        if mark.exists():
+            cached = folder / f"{mark.read_text()}.tar.gz"
+            if _is_intact(cached):
+                # The mark's modification time records the last use, for `_evict_old_bundles`.
+                os.utime(mark)
+                return _read_bundle(cached)
 
-            if dependencies.installed_fits(platform):
-                packages = list(dependencies.resolve_dependencies(platform).found.values())
-            else:
-                target = stack.enter_context(tempfile.TemporaryDirectory(dir=folder))
-                packages = dependencies.fetch(platform, Path(target), cluster)
-
-            data = pack(collect_entries(platform, dependencies.list_package_files(packages)))
-            digest = hashlib.sha256(data).hexdigest()
-            path = folder / f"{digest}.tar.gz"
-            write_atomically(path, data)
-            write_atomically(mark, digest.encode())
-            _evict_old_bundles(folder)
-        except OSError as error:
-            raise MesosctlError(f"the runtime cannot be packed: {error}", where=str(folder)) from None
+        data = pack(collect_entries(platform, _find_libraries(platform, cluster)))
+        digest = hashlib.sha256(data).hexdigest()
+        path = folder / f"{digest}.tar.gz"
+        write_atomically(path, data)
+        write_atomically(mark, digest.encode())
+        _evict_old_bundles(folder)
+    except OSError as error:
+        raise MesosctlError(f"the runtime cannot be packed: {error}", where=str(folder)) from None
     return _read_bundle(path)
+
+
+def _find_libraries(platform: Platform, cluster: Cluster | None) -> Mapping[PurePosixPath, Path | zipfile.Path]:
+    if dependencies.installed_fits(platform):
+        return dependencies.list_package_files(dependencies.resolve_dependencies(platform).found.values())
+    return library_cache.ensure_libraries(platform, cluster)
 
 
 def _read_bundle(path: Path) -> Bundle:
@@ -202,7 +206,9 @@ def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> N
         write_atomically(mark, digest.encode())
 
 
-def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[str, ArchiveEntry]:
+def collect_entries(
+    platform: Platform, packages: Mapping[PurePosixPath, Path | zipfile.Path]
+) -> dict[str, ArchiveEntry]:
     """Return all files and links of a bundle, by their path in the archive.
 
     `packages` has the files of the dependencies. It maps each path below site-packages to the file on this machine.

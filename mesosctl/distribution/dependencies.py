@@ -5,7 +5,7 @@ requirements depend on the Python version and the machine, so they are evaluated
 
 If all packages are installed on this machine, in builds that also run on the host, the installed files are used.
 Otherwise pip downloads the same versions for the host's Python. pip first tries this machine's own network settings,
-and then the proxy that the cluster's inventory declares.
+and then the proxy that the cluster's inventory declares. `library_cache.py` keeps the result.
 
 The metadata is specified in "Dependency specifiers", "Recording installed projects" and "Platform compatibility tags"
 at packaging.python.org.
@@ -15,9 +15,15 @@ from __future__ import annotations
 
 import platform
 import re
+import shlex
 import subprocess
 import sys
+import threading
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import CancelledError
+from contextlib import suppress
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from importlib import metadata
 from pathlib import Path, PurePosixPath
@@ -54,6 +60,20 @@ for package sources and allowed packages stay in effect.
 """
 _PIP_RESET_VARIABLES = {"PIP_DRY_RUN": "0", "PIP_REQUIRE_VIRTUALENV": "0", "PIP_REQUIRE_VENV": "0"}
 """Like `_PIP_RESET_OPTIONS`, for settings that no option can turn off. Variables take precedence over pip.conf."""
+_USUAL_TAGS = ("manylinux_2_28_", "manylinux_2_17_", "manylinux2014_", "musllinux_")
+"""The platform tags under which the dependencies are published. They keep an advised command short."""
+
+
+@dataclass(slots=True)
+class PipSignals:
+    """Lets another thread see that pip has started, and stop it."""
+
+    started: threading.Event = field(default_factory=threading.Event)
+    cancelled: threading.Event = field(default_factory=threading.Event)
+
+
+pip_signals: ContextVar[PipSignals] = ContextVar("pip_signals")
+"""The signals for the current thread's downloads, if that thread works in the background."""
 
 
 @dataclass(slots=True)
@@ -215,10 +235,7 @@ def _download_in_rounds(target: Platform, folder: Path, environment: Mapping[str
     whatever is still missing. pip could follow requirements itself, but it would evaluate them for this machine's
     Python instead of the host's.
     """
-    installed = resolve_dependencies(target)
-    # The first round fetches every package that is known to be needed, including those that are installed here.
-    missing = {**dict.fromkeys(installed.found, SpecifierSet()), **installed.missing}
-
+    missing = _list_known_packages(target)
     folders: list[Path] = []
     while missing:
         round_folder = folder / str(len(folders))
@@ -234,6 +251,17 @@ def _download_in_rounds(target: Platform, folder: Path, environment: Mapping[str
     return list(resolve_dependencies(target, folders).found.values())
 
 
+def _list_known_packages(target: Platform) -> dict[str, SpecifierSet]:
+    """Return each package that is known to be needed before any download, including those that are installed here."""
+    installed = resolve_dependencies(target)
+    return {**dict.fromkeys(installed.found, SpecifierSet()), **installed.missing}
+
+
+def list_requirements(target: Platform) -> list[str]:
+    """Return the requirements with which a download for this platform begins."""
+    return [_pin_requirement(name, versions) for name, versions in _list_known_packages(target).items()]
+
+
 def _pin_requirement(name: str, versions: SpecifierSet) -> str:
     """Return the requirement for pip: the version that is installed here, or else any of `versions`."""
     installed = next(iter(metadata.distributions(name=name)), None)
@@ -247,20 +275,7 @@ def _run_pip(target: Platform, folder: Path, packages: Iterable[str], environmen
     command += ["--no-deps", "--only-binary=:all:", "--implementation=cp", f"--python-version={version}"]
     command += [f"--abi={_interpreter_tag(target)}", *(f"--platform={name}" for name in _list_platform_tags(target))]
     command += [*_PIP_RESET_OPTIONS, f"--target={folder}", *packages]
-    environment = {**environment, **_PIP_RESET_VARIABLES}
-
-    try:
-        result = subprocess.run(
-            command,
-            capture_output=True,
-            text=True,
-            timeout=_PIP_TIMEOUT_SECONDS,
-            env=environment,
-            stdin=subprocess.DEVNULL,
-        )
-        failure = (result.stderr.strip() or "pip failed") if result.returncode else ""
-    except (OSError, subprocess.TimeoutExpired) as error:
-        failure = str(error)
+    failure = _call_pip(command, {**environment, **_PIP_RESET_VARIABLES})
 
     if failure and target.architecture not in ARCHITECTURES:
         raise MesosctlError(
@@ -273,10 +288,50 @@ def _run_pip(target: Platform, folder: Path, packages: Iterable[str], environmen
         raise MesosctlError(
             f"the runtime's packages for Python {version} on {target.architecture} ({target.libc}) cannot be "
             f"fetched:\n{failure}",
-            fix="give pip access to a package index (PIP_INDEX_URL, https_proxy) and check its other settings "
-            f"(pip config list), or run mesosctl on Linux with Python {version}; without internet, use a bundle that "
-            "was made by this version of mesosctl",
+            fix=_advise_other_sources(target),
         )
+
+
+def _call_pip(command: Sequence[str], environment: Mapping[str, str]) -> str:
+    """Run pip, and return why it failed, or "". Raises CancelledError if another thread cancels the download."""
+    signals = pip_signals.get(PipSignals())
+    signals.started.set()
+    deadline = time.monotonic() + _PIP_TIMEOUT_SECONDS
+
+    try:
+        pip = subprocess.Popen(
+            command,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
+    except OSError as error:
+        return str(error)
+
+    with pip:
+        try:
+            while time.monotonic() < deadline:
+                if signals.cancelled.is_set():
+                    raise CancelledError
+                with suppress(subprocess.TimeoutExpired):
+                    _, errors = pip.communicate(timeout=0.1)
+                    return (errors.strip() or "pip failed") if pip.returncode else ""
+            return f"pip has not finished in {_PIP_TIMEOUT_SECONDS} seconds"
+        finally:
+            pip.kill()
+
+
+def _advise_other_sources(target: Platform) -> str:
+    tags = [f"--platform={tag}" for tag in _list_platform_tags(target) if tag.startswith(_USUAL_TAGS)]
+    options = ["--dest=wheels", "--only-binary=:all:", f"--python-version={target.python[0]}.{target.python[1]}", *tags]
+    return (
+        "give pip a package index (PIP_INDEX_URL, https_proxy, pip.conf). Without one, use a bundle that this version "
+        "of mesosctl has made: mesosctl explain docs/offline.md\n"
+        "Or fill a folder on a connected machine, copy it here, and set PIP_NO_INDEX=1 PIP_FIND_LINKS=FOLDER:\n"
+        f"  {shlex.join(['pip', 'download', *options, *list_requirements(target)])}"
+    )
 
 
 def _list_platform_tags(target: Platform) -> list[str]:

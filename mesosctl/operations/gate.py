@@ -46,7 +46,7 @@ class SafetyCheckResult:
 
     def was_computed_from(self, inputs: Sequence[object]) -> bool:
         """Return whether `inputs` are the same objects, by identity, that this result was computed from."""
-        return len(inputs) == len(self.inputs) and all(map(operator.is_, inputs, self.inputs))
+        return len(inputs) == len(self.inputs) and all(map(operator.is_, inputs, self.inputs, strict=True))
 
 
 def select_checks(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:

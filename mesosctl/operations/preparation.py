@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.parts import key_files, secret_key_file
@@ -20,12 +21,20 @@ from mesosctl.tasks.mesos import shared_login
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 
+if TYPE_CHECKING:
+    from mesosctl.distribution.packing import BackgroundPacking
+
 _CONFIGURING_COMPONENTS = frozenset({"zookeeper", "mesos", "marathon"})
 """The components that write certificates, passwords and ZooKeeper's address into their configuration."""
 
 
 def prepare_cluster_for_run(
-    survey: SurveyedRun, components: Collection[str], *, store: bool, makes_ssh_keys: bool = True
+    survey: SurveyedRun,
+    components: Collection[str],
+    *,
+    store: bool,
+    makes_ssh_keys: bool = True,
+    packing: BackgroundPacking | None = None,
 ) -> Cluster:
     """Return the cluster with the keys and the software that are needed to install these components.
 
@@ -36,6 +45,8 @@ def prepare_cluster_for_run(
     interrupted run loses no secret. `store` is false in a dry run.
 
     If `makes_ssh_keys` is false, no SSH keys are generated, and only the cluster's existing keys are installed.
+
+    `packing` is given if the runtime is already being packed in the background.
     """
     cluster, facts = survey.cluster, survey.all_facts
     writes_configuration = not _CONFIGURING_COMPONENTS.isdisjoint(components)
@@ -53,11 +64,7 @@ def prepare_cluster_for_run(
         users.store_users(cluster)
 
     if "mesos_package" in components:
-        # Imported only when needed, because it would take a sixth of the time that most commands need to start.
-        from mesosctl.distribution import bundled
-
-        # Add mesosctl's own Mesos runtime, packed for each platform among the hosts.
-        cluster = bundled.attach_bundles(cluster, survey.facts)
+        cluster = _attach_runtime(survey, packing, is_dry_run=not store)
 
     if "ssh_keys" in components:
         choose_keys = key_files.choose_keys_for_run if makes_ssh_keys else key_files.merge_keys_from_hosts
@@ -72,6 +79,19 @@ def prepare_cluster_for_run(
     has_marathon = "marathon" in components and any(cluster.host(name).has(Role.MARATHON) for name in survey.facts)
     needs_secret_key = has_marathon and secret_keys.are_used(cluster)
     return secret_key_file.add_secret_keys(cluster, facts, store=store, create=needs_secret_key)
+
+
+def _attach_runtime(survey: SurveyedRun, packing: BackgroundPacking | None, *, is_dry_run: bool) -> Cluster:
+    """Return the cluster with mesosctl's own Mesos runtime, packed for each platform among the hosts."""
+    from mesosctl.distribution import bundled
+
+    if packing:
+        # A host without a runtime gets one, whichever build that is. So its checks and its plan need not wait.
+        are_all_new = not any(facts.runtimes for facts in survey.facts.values())
+        if is_dry_run and are_all_new and packing.is_downloading():
+            return bundled.attach_placeholders(survey.cluster, survey.facts)
+        packing.finish()
+    return bundled.attach_bundles(survey.cluster, survey.facts)
 
 
 def _keep_current_phases(cluster: Cluster, survey: SurveyedRun, components: Collection[str]) -> Cluster:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
@@ -16,6 +17,9 @@ from mesosctl.model import Cluster
 from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations.gate import SafetyCheckResult
 from mesosctl.transport import Transport
+
+if TYPE_CHECKING:
+    from mesosctl.distribution.packing import BackgroundPacking
 
 _NO_ANSWER_CAUSES = ("unreachable", "refused", "timeout", "connection-lost")
 
@@ -40,6 +44,8 @@ class Survey:
     """Why each of the other hosts has not answered."""
     may_disable_overrides: set[str] = field(default_factory=set)
     """The hosts whose older proxy settings this operation disables, because the new proxy has passed its test there."""
+    packing: BackgroundPacking | None = None
+    """Packs the runtime for these hosts, if the operation has started that in the background."""
     _disconnected: dict[str, HostFailure] = field(default_factory=dict, init=False)
     """The hosts that have answered the survey, but not a later run."""
     verdict: SafetyCheckResult | None = field(default=None, init=False)

@@ -147,7 +147,7 @@ def check_and_prepare(
     # this machine before any host gets them.
     checked_run = survey.verdict.checked_run
     prepared_cluster = prepare_cluster_for_run(
-        checked_run, components, store=mode.write, makes_ssh_keys=inputs.makes_ssh_keys
+        checked_run, components, store=mode.write, makes_ssh_keys=inputs.makes_ssh_keys, packing=survey.packing
     )
     return prepared_cluster, checked_run.all_facts
 

@@ -19,6 +19,7 @@ from packaging.requirements import Requirement
 
 from mesosctl.lab import Lab
 from tests.cluster.desk import Desk
+from tests.helpers.sites import host_libraries
 
 ROOT = Path(__file__).parents[2]
 INSTALLED = "/opt/control"
@@ -36,7 +37,7 @@ def sh(lab: Lab, host: str, script: str, stdin: bytes | None = None) -> str:
 
 
 def local_desk(home: Path, mounts: Mounts) -> Desk:
-    not_inherited = ("MESOSCTL_", "XDG_", "SSH_")
+    not_inherited = ("MESOSCTL_", "XDG_CONFIG_", "XDG_DATA_", "XDG_RUNTIME_", "XDG_STATE_", "SSH_")
     environment = {name: value for name, value in os.environ.items() if not name.startswith(not_inherited)}
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     environment |= {"HOME": str(home), "PATH": path, "LC_ALL": "C.UTF-8"}
@@ -57,11 +58,14 @@ def real_ssh_folder() -> Path:
 
 
 def desk_on_host(lab: Lab, host: str, account: str, home: Path) -> Desk:
-    """The account gets the files of `home/.ssh`."""
+    """The account gets the files of `home/.ssh`, and this machine's cached libraries for the hosts."""
     install_mesosctl(lab, host)
     home_there = sh(lab, host, f"echo ~{account}").strip()
     files = subprocess.check_output(["tar", "-c", "-C", home, ".ssh"])
     sh(lab, host, f"cd {home_there}; tar -x; chown -R {account}: .ssh", files)
+    libraries = host_libraries.ensure_cached()
+    store = f"mkdir -p .cache/mesosctl; cat >.cache/mesosctl/{libraries.name}; chown -R {account}: .cache"
+    sh(lab, host, f"cd {home_there}; {store}", libraries.read_bytes())
 
     # As at every desk, the keyboard is a terminal and the screen is not.
     without_colours = 'bash -c "$0" 2>&1 | cat'

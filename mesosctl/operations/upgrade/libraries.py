@@ -86,6 +86,8 @@ def compare_runtimes(context: ClusterReader) -> dict[str, RuntimeComparison]:
     # Nothing is packed for new hosts, whose Python may depend on what an offline bundle offers.
     selected = (host.name for host in context.limit.hosts if host.name in context.facts)
     facts = {name: context.facts[name] for name in selected if context.facts[name].runtimes}
+    if facts and context.survey.packing:
+        context.survey.packing.finish()
     cluster = bundled.attach_bundles(context.cluster, facts)
 
     comparisons = {}

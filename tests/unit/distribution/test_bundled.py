@@ -121,6 +121,7 @@ def test_another_python_is_fetched_for_with_pip(tmp_path: Path, monkeypatch: pyt
     other = Platform(interpreter="/usr/bin/python3.12", python=(3, 12), architecture="aarch64", libc="glibc 2.34")
     assert not dependencies.installed_fits(other)
     monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with pytest.raises(MesosctlError, match=r"for Python 3.12 on aarch64 \(glibc 2.34\)") as told:
         bundled.ensure_bundle(other, tmp_path)
     assert "No matching distribution found" in str(told.value)
