@@ -31,9 +31,24 @@ SHARED = {"shared"}
 """Used by both the toolkit and the runtime."""
 
 
+def _names_outside_annotations(node):
+    if isinstance(node, ast.Name):
+        yield node.id
+    annotations = (getattr(node, "annotation", None), getattr(node, "returns", None))
+    for child in ast.iter_child_nodes(node):
+        if child not in annotations:
+            yield from _names_outside_annotations(child)
+
+
 def modules_imported(path):
-    """The modules that a file imports when it runs, also inside functions."""
-    body = parse_file(path).body
+    """The modules that a file imports when it runs, also lazily. A lazy import for annotations alone never runs."""
+    tree = parse_file(path)
+    used = set(_names_outside_annotations(tree))
+    body = [
+        node
+        for node in tree.body
+        if not getattr(node, "is_lazy", False) or any((alias.asname or alias.name) in used for alias in node.names)
+    ]
     executed = [node for node in body if not (isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test))]
     for node in statements(executed):
         if isinstance(node, ast.ImportFrom) and node.module:
