@@ -329,8 +329,8 @@ def _advise_other_sources(target: Platform) -> str:
     return (
         "give pip a package index (PIP_INDEX_URL, https_proxy, pip.conf). Without one, use a bundle that this version "
         "of mesosctl has made: mesosctl explain docs/offline.md\n"
-        "Or fill a folder on a connected machine, copy it here, and set PIP_NO_INDEX=1 PIP_FIND_LINKS=FOLDER:\n"
-        f"  {shlex.join(['pip', 'download', *options, *list_requirements(target)])}"
+        "  or fill a folder on a connected machine, copy it here, and set PIP_NO_INDEX=1 PIP_FIND_LINKS=FOLDER:\n"
+        f"    {shlex.join(['pip', 'download', *options, *list_requirements(target)])}"
     )
 
 
