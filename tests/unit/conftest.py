@@ -85,3 +85,13 @@ def no_waiting_for_the_disk():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(os, "fsync", os.fstat)
         yield
+
+
+@pytest.fixture(autouse=True)
+def no_downloads(request, tmp_path_factory):
+    """pip is another process, which `only_loopback` does not stop. The user's cache would hide that a test needs it."""
+    with pytest.MonkeyPatch.context() as patch:
+        if not request.node.get_closest_marker("needs"):
+            patch.setenv("PIP_NO_INDEX", "1")
+            patch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.getbasetemp() / "cache"))
+        yield
