@@ -3,8 +3,6 @@
 Every error says what happened, where, and what to do about it. Only `mesosctl.cli` prints them.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum, StrEnum
 
 

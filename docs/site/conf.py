@@ -4,8 +4,6 @@ The pages are plain Markdown, and must also read well in the repository. So they
 Sphinx. The site's navigation is derived from the lists in docs/README.md, which is the manual's table of contents.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

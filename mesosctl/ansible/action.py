@@ -26,8 +26,6 @@ With `lost_roles: true` instead of `chapters`, the action cleans up after a host
 or agent. For example, the action removes the master's service from a host that is no longer a master.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, replace
 from typing import Any

@@ -4,8 +4,6 @@
 credential. A playbook may leave out some masters, so the control machine keeps a marker file for each updated master.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

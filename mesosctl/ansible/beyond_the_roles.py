@@ -11,8 +11,6 @@ edit Ansible's variables. Without the check, a playbook that takes its settings 
 the host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

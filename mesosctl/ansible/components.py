@@ -3,8 +3,6 @@
 Names in the code use "login" for an agent's credential.
 """
 
-from __future__ import annotations
-
 import fcntl
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 These apply to a host unless one of its variables, such as `ansible_user`, overrides them. `logins.py` combines the two.
 """
 
-from __future__ import annotations
-
 from ansible.plugins.action import ActionBase
 
 from mesosctl.ansible import internals

@@ -6,8 +6,6 @@ output out of the log. Ansible's `no_log` is no substitute: it also hides diffs 
 on debug output.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import shlex

@@ -8,8 +8,6 @@
 defined only by Ansible's groups and the variable `mesosctl_cluster`. This action writes the file, and contacts no host.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Turns errors in mesosctl's Ansible actions into failed tasks whose messages contain no secrets."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

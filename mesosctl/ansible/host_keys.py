@@ -4,8 +4,6 @@ The cluster's hosts log in to each other, so their known_hosts files need these 
 else. mesosctl does not trust them for its own connections, because Ansible may be configured to accept any host key.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping
 from dataclasses import replace

@@ -11,8 +11,6 @@ Users can rename those groups with the inventory variable `mesosctl_groups`, and
 inventory variables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

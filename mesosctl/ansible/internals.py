@@ -7,8 +7,6 @@ Each function raises IncompatibleAnsibleError if the part that it wraps has chan
 inside the functions, so that a missing module is reported in the same way.
 """
 
-from __future__ import annotations
-
 import copy
 import multiprocessing
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -23,6 +21,9 @@ from ansible.release import __version__ as ansible_version
 from ansible.template import Templar
 from ansible.utils.display import Display
 from jinja2 import TemplateError
+lazy from ansible import constants, context
+lazy from ansible.executor.task_executor import TaskExecutor
+lazy from ansible.plugins.loader import connection_loader
 
 from mesosctl.ansible.versions import IncompatibleAnsibleError
 from mesosctl.errors import MesosctlError
@@ -36,7 +37,7 @@ def _private_call() -> Iterator[None]:
     """
     try:
         yield
-    except (AnsibleError, MesosctlError, OSError, TemplateError):
+    except AnsibleError, MesosctlError, OSError, TemplateError:
         raise
     except (AttributeError, ImportError, TypeError) as error:
         raise IncompatibleAnsibleError(ansible_version, f"{type(error).__name__}: {error}") from None
@@ -88,17 +89,12 @@ def get_task_keywords(action: ActionBase, names: Iterable[str]) -> dict[str, Any
 
 @_private_call()
 def get_command_line_options() -> Mapping[str, Any]:
-    from ansible import context
-
     return dict(context.CLIARGS)
 
 
 @_private_call()
 def get_ssh_options(names: Iterable[str]) -> dict[str, Any]:
     """Return the values that ansible.cfg and the environment give these options of the connection plugin `ssh`."""
-    from ansible import constants
-    from ansible.plugins.loader import connection_loader
-
     # Ansible only knows the options of a plugin after the plugin has been loaded.
     plugin = connection_loader.get("ssh", class_only=True)._load_name
     get_value = constants.config.get_config_value
@@ -108,8 +104,6 @@ def get_ssh_options(names: Iterable[str]) -> dict[str, Any]:
 @_private_call()
 def get_run_folder() -> Path:
     """Return Ansible's private temporary folder on this machine. Ansible removes the folder when the playbook ends."""
-    from ansible import constants
-
     return Path(constants.DEFAULT_LOCAL_TMP)
 
 
@@ -162,8 +156,6 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
     The connection is set up by methods of Ansible's own `TaskExecutor`. Those methods support every connection plugin,
     and every source of a setting or a password.
     """
-    from ansible.executor.task_executor import TaskExecutor
-
     templar = create_templar(action, variables)
     # `Templar` is a wrapper, and Ansible's internal methods expect the engine inside it.
     engine = templar._engine

@@ -9,8 +9,6 @@ The output contains no secrets. In their place are lookup expressions, so Ansibl
 The format is described under "Developing dynamic inventory" in Ansible's documentation.
 """
 
-from __future__ import annotations
-
 import getopt
 import os
 import shlex
@@ -27,6 +25,7 @@ from mesosctl.settings.references import resolve_path
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.transport.configuration.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, get_ssh_destination
 from mesosctl.transport.trust.host_keys import TrustedKeys
+lazy from mesosctl.transport.openssh.client import find_users_connection
 
 GROUPS = {component.role: component.group for component in COMPONENTS if component.role in LISTED_ROLES}
 """The Ansible group for each role that a host can have in the cluster, such as master or agent.
@@ -199,7 +198,6 @@ def _build_control_options(endpoint: SshEndpoint) -> list[str]:
     """
     if not endpoint.control_path or not os.path.exists(endpoint.control_path):
         return []
-    from mesosctl.transport.openssh.client import find_users_connection  # importing Paramiko is slow
 
     if not find_users_connection(endpoint):
         return []

@@ -8,8 +8,6 @@ cluster stores each host's SSH user, port, address and bastion. Those stored val
 switches between a playbook and the exported inventory.
 """
 
-from __future__ import annotations
-
 import functools
 import getopt
 import getpass
@@ -161,7 +159,7 @@ def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
     """
     try:
         flags, operands = getopt.gnu_getopt(shlex.split(arguments), SSH_FLAGS)
-    except (ValueError, getopt.GetoptError):
+    except ValueError, getopt.GetoptError:
         return {}  # ssh itself will report the error
 
     parsed = {"": " ".join(operands)}

@@ -7,8 +7,6 @@ cannot carry tunnels. So each request is a small shell program that calls the AP
 and `probe.ask` returns the reported values of each host.
 """
 
-from __future__ import annotations
-
 from mesosctl.clients import endpoints
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Json, Master

@@ -5,8 +5,6 @@ stay in a process's memory, because Ansible starts a new process for each task a
 unsuitable too: the results contain passwords and keys, which Ansible's callbacks and fact caches would expose.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import io
@@ -16,16 +14,13 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
-from types import MappingProxyType
-from typing import Any, TypeVar
+from typing import Any
 
 from cryptography.fernet import Fernet
 
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.extras import NotGathered
 from mesosctl.model import Cluster
-
-Value = TypeVar("Value")
 
 _KEY = Fernet.generate_key()
 """The key that encrypts the files.
@@ -48,7 +43,7 @@ class RunMemory:
         """Return a view of the store in which all names belong to the namespace `scope`."""
         return replace(self, scope=f"{self.scope}/{scope}")
 
-    def once(
+    def once[Value](
         self, name: str, compute: Callable[[], Value], *, is_outdated: Callable[[Value], bool] | None = None
     ) -> Value:
         """Return the value `name`. The first process that asks computes the value, and the others wait for the result.
@@ -116,12 +111,10 @@ class _Failure:
 
 
 class _Pickler(pickle.Pickler):
-    """A pickler that also handles three types that mesosctl uses and plain pickle cannot store."""
+    """A pickler that also handles two types that mesosctl uses and plain pickle cannot store."""
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
-        if kind is MappingProxyType:
-            return _restore_mapping_proxy, (dict(value),)
         if kind is NotGathered:
             # `NotGathered` is a placeholder for a host fact that was not gathered. Almost any use of the placeholder
             # raises an error, so read its `_name` through `vars`.
@@ -132,10 +125,6 @@ class _Pickler(pickle.Pickler):
                 {field.name: getattr(value, field.name) for field in fields(value) if field.init},
             )
         return NotImplemented
-
-
-def _restore_mapping_proxy(values: Mapping[Any, Any]) -> Mapping[Any, Any]:
-    return MappingProxyType(values)
 
 
 def _restore_cluster(values: Mapping[str, Any]) -> Cluster:

@@ -8,8 +8,6 @@ cluster. The code calls them *outsiders*, and the cluster's hosts *members*.
 A host can have one name in Ansible and another in the cluster, and `Playbook` translates between the two.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

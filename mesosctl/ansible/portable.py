@@ -8,8 +8,6 @@ the new file's folder.
 The caller is `variables.export_inventory`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Mapping

@@ -5,8 +5,6 @@ The safety checks need the facts of every host, but an Ansible task has a connec
 to decide which program to send next.
 """
 
-from __future__ import annotations
-
 import contextvars
 import threading
 from collections.abc import Callable

@@ -14,8 +14,6 @@ of the play's hosts, by running the action `mesosctl_chapters` with `look: true`
 the play. `mesosctl_turns` queries those members itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any

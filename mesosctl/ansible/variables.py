@@ -13,8 +13,6 @@ and column of that YAML text, which the user never sees. So this module translat
 variable that the user must correct.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 mesosctl's action plugins use some private parts of Ansible (`internals.py`), which any release may change.
 """
 
-from __future__ import annotations
-
 import shlex
 import sys
 

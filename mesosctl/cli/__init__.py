@@ -10,8 +10,6 @@ A command's module is imported only when that command is run, so `mesosctl --hel
 click.
 """
 
-from __future__ import annotations
-
 import atexit
 import gc
 import importlib
@@ -19,11 +17,26 @@ import io
 import os
 import sys
 from collections.abc import Iterable, Mapping, Sequence
+lazy import tempfile
+lazy import traceback
 
 import click
 
 from mesosctl import __version__
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
+lazy from mesosctl.cli import keyboard
+lazy from mesosctl.cli.empty_values import check_empty_values
+lazy from mesosctl.cli.envelope import print_error_document
+lazy from mesosctl.cli.expiry_warning import warn_of_expiry
+lazy from mesosctl.cli.interrupts import repeat_lost_interrupts, treat_as_interrupt
+lazy from mesosctl.cli.screen import wrap_message
+lazy from mesosctl.cli.ssh_config_warning import print_ssh_config_warnings
+lazy from mesosctl.support.spelling import find_near_names
+lazy from mesosctl.support.text import printable
+lazy from mesosctl.transport.bastions import share_bastions
+lazy from mesosctl.transport.http import certificate_ends
+lazy from mesosctl.transport.logins.prompts import share_prompts
+lazy from mesosctl.transport.pool import share_logins
 
 GC_THRESHOLD = 50_000
 """How many new objects trigger Python's garbage collector.
@@ -185,8 +198,6 @@ class LazyGroup(click.Group):
             if (typed := " ".join(words)) in HINTS and not ctx.resilient_parsing:
                 ctx.fail(f"there is no command {typed}: {HINTS[typed]}")
         if args and args[0] not in {*COMMANDS, *SYNONYMS} and not args[0].startswith("-"):
-            from mesosctl.support.spelling import find_near_names
-
             near = [name for name in find_near_names(args[0], COMMANDS) if _is_harmless_suggestion(args[0], name)]
             ctx.fail(f"there is no command {args[0]}" + (f"; did you mean {near[0]}?" if near else ""))
 
@@ -198,8 +209,6 @@ class LazyGroup(click.Group):
 
         name, command, arguments = super().resolve_command(ctx, args)
         if command and not ctx.resilient_parsing:
-            from mesosctl.cli.empty_values import check_empty_values
-
             check_empty_values(ctx, command, arguments)
         return name, command, arguments
 
@@ -212,8 +221,6 @@ class LazyGroup(click.Group):
         try:
             return super().invoke(ctx)
         except MesosctlError as error:
-            from mesosctl.cli.envelope import print_error_document
-
             print_error_document(error)
             raise
 
@@ -260,18 +267,9 @@ def root() -> None:
     set MESOSCTL_INVENTORY.
     """
     context = click.get_current_context()
-    # Editors run `validate` on every save, so that command skips the imports below in order to start quickly.
+    # Editors run `validate` on every save, so that command skips the rest, which is slow to import.
     if context.invoked_subcommand == "validate":
         return
-
-    from mesosctl.cli import keyboard
-    from mesosctl.cli.expiry_warning import warn_of_expiry
-    from mesosctl.cli.interrupts import repeat_lost_interrupts, treat_as_interrupt
-    from mesosctl.cli.ssh_config_warning import print_ssh_config_warnings
-    from mesosctl.transport.bastions import share_bastions
-    from mesosctl.transport.http import certificate_ends
-    from mesosctl.transport.logins.prompts import share_prompts
-    from mesosctl.transport.pool import share_logins
 
     treat_as_interrupt("SIGINT")
     context.with_resource(repeat_lost_interrupts())
@@ -315,9 +313,6 @@ def main(arguments: Sequence[str] | None = None) -> None:
         code = root.main(args=arguments, prog_name="mesosctl", standalone_mode=False)
         sys.exit(code if isinstance(code, int) else 0)
     except MesosctlError as error:
-        from mesosctl.cli.screen import wrap_message
-        from mesosctl.support.text import printable
-
         click.echo(wrap_message(printable(f"mesosctl: {error}"), err=True), err=True)
         sys.exit(error.exit_code)
     except click.UsageError as error:
@@ -327,7 +322,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     except click.ClickException as error:
         error.show()
         sys.exit(ExitCode.FAILED)
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         click.echo("mesosctl: interrupted", err=True)
         sys.exit(ExitCode.INTERRUPTED)
     except BrokenPipeError:
@@ -355,8 +350,6 @@ def _is_harmless_suggestion(typed: str, name: str) -> bool:
     A command that changes something is suggested only for a slip of the finger, and not for another word, as `set`
     would be for `get`.
     """
-    from mesosctl.support.spelling import find_near_names
-
     typed, word = typed.lstrip("-").lower(), name.lstrip("-")
     is_slip = typed[:1] == word[:1] and bool(find_near_names(typed, [word], cutoff=0.75))
     return name in READING_COMMANDS or (is_slip and name not in DESTRUCTIVE_COMMANDS)
@@ -371,9 +364,6 @@ def _drop_harmful_suggestions(error: click.UsageError) -> None:
 
 def _save_traceback(error: Exception) -> str:
     """Write the traceback of an internal error to a temporary file, and return a line that asks for a bug report."""
-    import tempfile
-    import traceback
-
     with tempfile.NamedTemporaryFile("w", prefix="mesosctl-defect-", suffix=".txt", delete=False) as file:
         file.writelines(traceback.format_exception(error))
     return f"please report it with {file.name}"

@@ -1,7 +1,5 @@
 """Lets a command group accept a second name for a subcommand, without listing that name in the help."""
 
-from __future__ import annotations
-
 import click
 
 _SYNONYMS = {"remove": "destroy", "destroy": "remove"}

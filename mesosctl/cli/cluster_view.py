@@ -5,10 +5,7 @@ prints the plan and the outcome, and decides the exit code. With `--output json`
 *document* in that format, which is printed instead of the text. `view.py` describes all kinds of views.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from mesosctl.cli.output import changes, plan_overview, summary
 from mesosctl.cli.output.run_log import collect_stage_titles
@@ -17,21 +14,22 @@ from mesosctl.cli.view import View
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster
 from mesosctl.model.report import Report
-from mesosctl.operations.base import Outcome, P, Plan, R
+from mesosctl.operations.base import Outcome, Plan
+lazy from mesosctl.cli.session import Session
 
-if TYPE_CHECKING:
-    from mesosctl.cli.session import Session
+# A class would load a lazy import that its fields name directly.
+type LazySession = Session
 
 
 @dataclass
-class ClusterView(View[P, R]):
+class ClusterView[P: Plan, R: Outcome](View[P, R]):
     """The view of an operation on a cluster's hosts. `session` is the command's access to that cluster.
 
     The session adds two fields to the view's document. `cluster` is the cluster's name, and `runs` has the reports of
     what happened on the hosts.
     """
 
-    session: Session
+    session: LazySession
     diff: bool = field(default=False, kw_only=True)
     """Whether --diff was given."""
 
@@ -60,7 +58,7 @@ class ClusterView(View[P, R]):
             echo(line)
 
 
-class ReportView(ClusterView[P, R]):
+class ReportView[P: Plan, R: Outcome](ClusterView[P, R]):
     """The view of an operation whose result is one `Report`: what has changed or failed on each host.
 
     The summary, the document and the exit code all follow from that report. A subclass usually overrides only

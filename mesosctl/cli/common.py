@@ -4,13 +4,11 @@ Some decorators combine several options into one argument of the command. `inven
 inventory. `run_options` passes a `RunOptions`, for the commands that work on hosts over SSH.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -19,14 +17,21 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory.find import find_inventory
 from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.frozen import frozen
-
-Function = TypeVar("Function", bound=Callable[..., Any])
+lazy from mesosctl import dev
+lazy from mesosctl.apps.definitions.variables import parse_variables
+lazy from mesosctl.cli.interrupts import treat_as_interrupt
+lazy from mesosctl.cli.layout import format_columns
+lazy from mesosctl.inspection.logs import find_component
+lazy from mesosctl.inventory import load
+lazy from mesosctl.model import Role
+lazy from mesosctl.tasks import STAGES
+lazy from mesosctl.tasks.components import COMPONENTS
 
 _INVENTORY_KEY = "mesosctl.inventory"
 """The key in click's `meta` under which the inventory named on the command line is stored."""
 
 
-def inventory_option(function: Function) -> Function:
+def inventory_option[Function: Callable[..., Any]](function: Function) -> Function:
     """Add the argument [INVENTORY] and the option -i/--inventory.
 
     The user may give the path with either of the two. The command gets the path as `inventory: Path`.
@@ -42,7 +47,7 @@ def inventory_option(function: Function) -> Function:
     return argument(inventory_only_option(function))
 
 
-def inventory_only_option(function: Function) -> Function:
+def inventory_only_option[Function: Callable[..., Any]](function: Function) -> Function:
     """Add -i/--inventory without the argument [INVENTORY], for commands that have arguments of their own."""
 
     @functools.wraps(function)
@@ -72,8 +77,6 @@ def _find_inventory_or_hint(given_path: str | None) -> Path:
     try:
         return find_inventory(given_path)
     except UsageError as error:
-        from mesosctl import dev
-
         if cluster := dev.find_running_cluster():
             hint = f"the cluster of `mesosctl dev` needs none: see mesosctl app list, or {cluster.urls['marathon']}"
             raise UsageError(error.what, fix=f"{error.fix}\n  {hint}") from None
@@ -139,8 +142,6 @@ diff_option = click.option("--diff", is_flag=True, help="Show changes to files a
 
 
 def _parse_variables(ctx: click.Context, param: click.Parameter, arguments: tuple[str, ...]) -> Mapping[str, str]:
-    from mesosctl.apps.definitions.variables import parse_variables
-
     return {} if ctx.resilient_parsing else parse_variables(arguments)
 
 
@@ -191,22 +192,22 @@ class RunOptions:
     verbose: bool = False
 
 
-def change_options(function: Function) -> Function:
+def change_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add --dry-run, --diff and --yes. The command gets them as `dry_run`, `diff` and `yes`."""
     return dry_run_option(diff_option(yes_option(function)))
 
 
-def run_options(function: Function) -> Function:
+def run_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add the options of every command that works on hosts. The command gets them as one `options: RunOptions`."""
     return run_options_without()(function)
 
 
-def run_options_with_stages(function: Function) -> Function:
+def run_options_with_stages[Function: Callable[..., Any]](function: Function) -> Function:
     """Like `run_options`, but --limit also accepts the names of stages, which are the phases of an installation."""
     return _make_run_options_decorator(_RUN_OPTIONS | {"limit": _make_limit_option(with_stages=True)})(function)
 
 
-def run_options_without(*names: str) -> Callable[[Function], Function]:
+def run_options_without[Function: Callable[..., Any]](*names: str) -> Callable[[Function], Function]:
     """Like `run_options`, but leave out some options. `names` are their field names in `RunOptions`.
 
     Use this if an option makes no sense for a command, or if the command defines that option differently.
@@ -214,7 +215,9 @@ def run_options_without(*names: str) -> Callable[[Function], Function]:
     return _make_run_options_decorator({name: option for name, option in _RUN_OPTIONS.items() if name not in names})
 
 
-def _make_run_options_decorator(options: dict[str, Callable[[Any], Any]]) -> Callable[[Function], Function]:
+def _make_run_options_decorator[Function: Callable[..., Any]](
+    options: dict[str, Callable[[Any], Any]],
+) -> Callable[[Function], Function]:
     """Return a decorator that adds these click options, and passes their values to the command as a `RunOptions`.
 
     If --output asks for JSON or YAML, the command's ordinary text output is suppressed.
@@ -237,10 +240,8 @@ def _make_run_options_decorator(options: dict[str, Callable[[Any], Any]]) -> Cal
 
 def _list_host_names(inventory: str | None) -> list[str]:
     """Return the names of an inventory's hosts, or [] if it cannot be read. The command itself will report why."""
-    from mesosctl.inventory.load import load_inventory
-
     with suppress(MesosctlError):
-        return [host.name for host in load_inventory(find_inventory(inventory), require_secrets=False).hosts]
+        return [host.name for host in load.load_inventory(find_inventory(inventory), require_secrets=False).hosts]
     return []
 
 
@@ -252,15 +253,11 @@ def complete_host(ctx: click.Context, param: click.Parameter, incomplete: str) -
 
 def complete_service(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """Return the shell completions for an argument that is one of the cluster's services."""
-    from mesosctl.tasks.components import COMPONENTS
-
     return [component.service for component in COMPONENTS if component.service.startswith(incomplete)]
 
 
 def _check_service(ctx: click.Context, param: click.Parameter, name: str) -> str:
     """Refuse an unknown service before the inventory is looked for, because the user may have meant an app."""
-    from mesosctl.inspection.logs import find_component
-
     if not ctx.resilient_parsing:
         find_component(name, app_command=str(ctx.command.name))
     return name
@@ -276,15 +273,12 @@ def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool)
     `inventory` is the path from the command line, if any. `incomplete` is the text that the user has typed so far. Only
     the part after its last comma is completed.
     """
-    from mesosctl.model import Role
-    from mesosctl.tasks import STAGES
-
     names = [*_list_host_names(inventory), *Role, *(stage.name for stage in STAGES if with_stages)]
     head, comma, last = incomplete.rpartition(",")
     return [f"{head}{comma}{name}" for name in dict.fromkeys(names) if name.startswith(last)]
 
 
-def _make_limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
+def _make_limit_option[Function: Callable[..., Any]](*, with_stages: bool) -> Callable[[Function], Function]:
     def complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
         # click stops parsing at the option that is being completed. So if an [INVENTORY] argument follows that option,
         # the argument is still unparsed in `ctx.args`.
@@ -346,15 +340,11 @@ def treat_termination_as_interrupt() -> None:
 
     A cancelled CI job or a closed terminal then ends the command as cleanly as Ctrl-C does.
     """
-    from mesosctl.cli.interrupts import treat_as_interrupt
-
     treat_as_interrupt("SIGTERM", "SIGHUP")
 
 
 def print_table(rows: Sequence[tuple[str, ...]], *, optional: Sequence[str] = (), ends_with_text: bool = False) -> None:
     """Print rows as aligned columns that fit the terminal. `layout.format_columns` explains the arguments."""
-    from mesosctl.cli.layout import format_columns  # not every command prints a table
-
     for line in format_columns(rows, optional=optional, ends_with_text=ends_with_text):
         echo(line)
 

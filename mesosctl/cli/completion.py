@@ -3,8 +3,6 @@
 click generates the script.
 """
 
-from __future__ import annotations
-
 import click
 from click.shell_completion import get_completion_class
 

@@ -4,27 +4,24 @@ Commands such as `app`, `job`, `secret`, `nodes`, `tasks` and `api` use the deco
 a `ClusterConnection`. This module also provides the shell completion of app ids.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
+lazy import threading
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from mesosctl.apps.inspection.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
 from mesosctl.cli.screen import print_cluster_name
+lazy from mesosctl import dev
+lazy from mesosctl.cli.common import RunOptions
+lazy from mesosctl.cli.questions import ask_secret
+lazy from mesosctl.cli.session import Session
 
-if TYPE_CHECKING:
-    from click.shell_completion import CompletionItem
-
-    from mesosctl.cli.common import RunOptions
-    from mesosctl.cli.session import Session
-
-Function = TypeVar("Function", bound=Callable[..., Any])
 COMPLETION_SECONDS = 2.0
 """How long shell completion waits for Marathon."""
 
@@ -62,8 +59,6 @@ def open_host_session(
 
     Raises UsageError if there is no inventory.
     """
-    from mesosctl.cli.session import Session
-
     cluster = connection.require_inventory()
     session = Session(cluster.path if needs_ssh else cluster, options, uses_proxy=uses_proxy)
     session.context = replace(session.context, open_apis=connection.make_apis_factory())
@@ -72,20 +67,16 @@ def open_host_session(
 
 def _find_dev_cluster() -> LocalCluster | None:
     """Return the cluster of `mesosctl dev`, or None if it is not running."""
-    from mesosctl import dev
-
     cluster = dev.find_running_cluster()
     return LocalCluster(url=cluster.urls["marathon"], has_docker=bool(cluster.docker)) if cluster else None
 
 
 def _ask_password(name: str, server: str) -> str:
-    from mesosctl.cli.questions import ask_secret
-
     fix = f"set {PASSWORD_VARIABLE}, or pass --user {name}:env:VARIABLE"
     return ask_secret(f"password of {name}", detail=f"at {server}", fix=fix)
 
 
-def connection_options(function: Function) -> Function:
+def connection_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add --marathon, -i/--inventory, --user, --ca-file and --via-ssh. The command gets them as one `connection`."""
 
     @functools.wraps(function)
@@ -143,10 +134,6 @@ _OPTIONS: tuple[Callable[[Any], Any], ...] = (
 
 def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Return the shell completions for the id of an app or a pod. The list is empty if Marathon is slow to respond."""
-    import threading
-
-    from click.shell_completion import CompletionItem
-
     items: list[CompletionItem] = []
 
     def fetch_completions() -> None:

@@ -7,8 +7,6 @@ selects its target. Any other empty value keeps its meaning, and causes a warnin
 Environment variables are not checked, because an empty one counts as unset.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Sequence
@@ -16,6 +14,8 @@ from collections.abc import Sequence
 import click
 
 from mesosctl.errors import UsageError
+lazy from mesosctl.cli import screen
+lazy from mesosctl.cli.screen import PENDING_DOCUMENT_KEY
 
 STRICT_COMMANDS = {
     "delete": (
@@ -43,12 +43,9 @@ def check_empty_values(root: click.Context, command: click.Command, arguments: S
     if not labels:
         return
 
-    # Imported only here, so that ordinary command lines start faster.
-    from mesosctl.cli.screen import PENDING_DOCUMENT_KEY, echo
-
     for label in labels:
         if not _must_have_value(context, label):
-            echo(f"warning: {label} is empty; check for an unset shell variable", wrap=True, err=True)
+            screen.echo(f"warning: {label} is empty; check for an unset shell variable", wrap=True, err=True)
             continue
 
         if context.params.get("output") in ("json", "yaml"):

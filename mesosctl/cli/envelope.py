@@ -15,8 +15,6 @@ key `PENDING_DOCUMENT_KEY`, whose value is the command's click context. `render`
 key.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -100,7 +98,7 @@ def reporting_errors(fields: Callable[[], Fields]) -> Iterator[None]:
     """
     try:
         yield
-    except (KeyboardInterrupt, click.Abort):
+    except KeyboardInterrupt, click.Abort:
         conclude(ExitCode.INTERRUPTED, fields)
         raise
     except MesosctlError as error:

@@ -1,15 +1,10 @@
 """Lets the operator confirm unknown SSH host keys, and stores them."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from mesosctl.cli import questions
 from mesosctl.cli.screen import echo
-
-if TYPE_CHECKING:
-    from mesosctl.cli.session import Session
-    from mesosctl.operations.access.host_trust import TrustPlan
+lazy from mesosctl.cli.output import fingerprints
+lazy from mesosctl.cli.session import Session
+lazy from mesosctl.operations.access.host_trust import TrustPlan, find_hosts_without_keys, trust_hosts
 
 
 def trust_new_hosts(session: Session) -> None:
@@ -21,17 +16,12 @@ def trust_new_hosts(session: Session) -> None:
     if not questions.can_confirm():
         return
 
-    # Importing Paramiko takes longer than many commands.
-    from mesosctl.operations.access.host_trust import find_hosts_without_keys, trust_hosts
-
     if hosts := find_hosts_without_keys(session.cluster, session.limit.hosts):
         trust_hosts(session.cluster, hosts, confirm=_confirm_new_keys)
         session.reload()
 
 
 def _confirm_new_keys(plan: TrustPlan) -> None:
-    from mesosctl.cli.output import fingerprints
-
     if plan.unconfirmed:
         fingerprints.show_keys(plan)
         fingerprints.confirm_keys(plan)

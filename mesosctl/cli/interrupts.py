@@ -5,8 +5,6 @@ or a packet half sent, so that the command's cleanup waits forever. Inside a fin
 callback of a weak reference, Python only reports the exception, and the command carries on.
 """
 
-from __future__ import annotations
-
 import _thread
 import signal
 import sys

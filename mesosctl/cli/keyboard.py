@@ -5,12 +5,12 @@ prompt comes from a host's worker thread, and Ctrl-C does not interrupt such a t
 be on the screen.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+lazy import select
+lazy import termios
 
 from mesosctl.support import work_clock
 
@@ -58,8 +58,6 @@ def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
     The result is empty if the user presses Ctrl-D. It is also empty if `is_interrupted` returns True, which happens
     after Ctrl-C.
     """
-    import select
-
     with _prompt_lock, work_clock.pause(), ExitStack() as stack:
         if is_interrupted():
             return ""
@@ -94,8 +92,6 @@ def _without_echo() -> Iterator[None]:
 
     Anything that was typed earlier is discarded, because it would otherwise be taken as the password.
     """
-    import termios
-
     before, silent = termios.tcgetattr(0), termios.tcgetattr(0)
     local_modes = 3  # the index of `lflag` in the list of attributes
     # Read whole lines (ICANON), and do not show what is typed (ECHO).

@@ -4,8 +4,6 @@ If a table is too wide for the terminal, its least important columns are hidden.
 that scripts always get every column, and every row on one line.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 

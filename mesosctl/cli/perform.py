@@ -6,26 +6,19 @@ operation's *view* (`view.py`) does the printing. For operations on hosts, `Sess
 The type variables `P`, `E` and `R` stand for an operation's plan, its progress events, and its result.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from mesosctl.cli.connection import announce_cluster
 from mesosctl.cli.questions import add_cluster_name, confirm
 from mesosctl.cli.view import MarathonView, Presenter, View
 from mesosctl.errors import ExitCode
-
-# These are imported only for type checking, so that commands on apps start without the code that works on hosts.
-if TYPE_CHECKING:
-    from mesosctl.apps.inspection.connection import ClusterConnection
-    from mesosctl.apps.operations import base as marathon
-    from mesosctl.operations.base import P, R
-    from mesosctl.operations.local import LocalOperation
+lazy from mesosctl.apps.inspection.connection import ClusterConnection
+lazy from mesosctl.apps.operations import base as marathon
+lazy from mesosctl.operations.base import Outcome, Plan
+lazy from mesosctl.operations.local import LocalOperation
 
 
-def perform_on_marathon(
-    operation: marathon.MarathonOperation[marathon.P, marathon.E, marathon.R],
-    view: MarathonView[marathon.P, marathon.E, marathon.R],
+def perform_on_marathon[P: marathon.MarathonPlan, E, R](
+    operation: marathon.MarathonOperation[P, E, R],
+    view: MarathonView[P, E, R],
     connection: ClusterConnection,
     *,
     dry_run: bool,
@@ -64,7 +57,9 @@ def perform_on_marathon(
     return presenter.conclude()
 
 
-def perform_locally(operation: LocalOperation[P, R], view: View[P, R], *, yes: bool, dry_run: bool) -> ExitCode:
+def perform_locally[P: Plan, R: Outcome](
+    operation: LocalOperation[P, R], view: View[P, R], *, yes: bool, dry_run: bool
+) -> ExitCode:
     """Perform an operation that writes only to this machine, and return the exit code. Raises MesosctlError."""
     presenter = Presenter(view, dry_run=dry_run)
     with presenter.reporting_errors():

@@ -1,7 +1,5 @@
 """Asks the operator for the proxy's user name and password."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.cli import questions

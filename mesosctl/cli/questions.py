@@ -3,8 +3,6 @@
 When a host asks for a password in the middle of an SSH login, `keyboard.py` prompts instead.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import redirect_stdout
 

@@ -8,22 +8,23 @@ that changes something prints through a view (`view.py`). The modules in `output
 commands share.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TextIO, TypeVar
+from typing import TextIO
+lazy import json
+lazy import shutil
 
 import click
+lazy import yaml
+lazy from rich.console import Console
 
 from mesosctl.errors import ExitCode
 from mesosctl.support.snippets import is_snippet_line
 from mesosctl.support.text import prefix_lines, printable
 
-Result = TypeVar("Result")
 Fields = dict[str, object]
 """The fields of a document. They must not contain a secret that the user has not asked for."""
 
@@ -134,16 +135,11 @@ def can_draw_live(stream: TextIO) -> bool:
     if not stream.isatty() or os.environ.get("CI"):
         return False
 
-    from rich.console import Console  # takes long to import
-
     return Console(file=stream).is_interactive
 
 
 def get_terminal_size(*, default_columns: int = 100) -> os.terminal_size:
     """Return the size that `COLUMNS` and `LINES` give, or else that of standard output, or else a default."""
-    # Imported here because it loads three compression libraries, and most commands print no table.
-    import shutil
-
     return shutil.get_terminal_size((default_columns, 40))
 
 
@@ -193,7 +189,7 @@ def wrap_text(text: str, indent: int = 2, *, err: bool = False) -> str:
     return "\n".join(lines)
 
 
-def render(
+def render[Result](
     result: Result,
     output: str,
     *,
@@ -213,8 +209,6 @@ def render(
         text(result)
         return
 
-    import json
-
     content = document(result)
     if context := click.get_current_context(silent=True):
         context.meta.pop(PENDING_DOCUMENT_KEY, None)
@@ -227,10 +221,6 @@ def render(
 
 
 def format_yaml(document: object) -> str:
-    import json
-
-    import yaml
-
     # A round trip through JSON turns tuples into lists and enum members into strings, as in the JSON output.
     plain = json.loads(json.dumps(document))
     return yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, default_flow_style=None, width=100)

@@ -30,13 +30,10 @@ Ctrl-C undoes nothing, and the exit code is 130. What else happens depends on th
 Either way the runner releases the locks and completes the audit log. Running the command again continues the work.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
@@ -61,7 +58,7 @@ from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.record import Record
 from mesosctl.model.report import HostFailure, Report, ReportListener
 from mesosctl.operations import runner
-from mesosctl.operations.base import Operation, P, R
+from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.events import Events, PlanOutdated
 from mesosctl.operations.proxy_gate import LoginRefusal
@@ -71,10 +68,10 @@ from mesosctl.settings.problem import InvalidInventory
 from mesosctl.support import work_clock
 from mesosctl.tasks import STAGES, Stage
 from mesosctl.transport.logins.prompts import Purpose, current_prompts
-
-if TYPE_CHECKING:
-    from mesosctl.inspection.status.status import ClusterStatus
-    from mesosctl.operations.bundles.offline import BundleSource
+lazy from mesosctl.engine.catch_up import catch_up, is_cache_incomplete, separate_state_folder
+lazy from mesosctl.inspection.status import status as status_status
+lazy from mesosctl.inspection.status.status import ClusterStatus, with_disasters
+lazy from mesosctl.operations.bundles.offline import BundleSource
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
 
@@ -144,7 +141,7 @@ class Session(Events):
         """The offline bundle that packages come from, or None if the hosts use their own repositories."""
         return self.context.bundle
 
-    def perform(
+    def perform[P: Plan, R: Outcome](
         self,
         operation: Operation[P, R],
         view: View[P, R],
@@ -187,7 +184,9 @@ class Session(Events):
         self._proxy_credentials = self._proxy_questions.complete_credentials(self.cluster.proxy, username)
         self.reload()
 
-    def _repeat_after_corrections(self, attempt: Callable[[], runner.Performed[P, R]]) -> runner.Performed[P, R]:
+    def _repeat_after_corrections[P: Plan, R: Outcome](
+        self, attempt: Callable[[], runner.Performed[P, R]]
+    ) -> runner.Performed[P, R]:
         """Make the attempt. Repeat it after an edit of the inventory, or with other credentials for the proxy."""
         while True:
             try:
@@ -250,8 +249,6 @@ class Session(Events):
         This machine caches the record. With `only_if_behind`, the servers are asked at most once in a session, and only
         if the cached record is evidently incomplete. If `server_facts` is given, the servers' facts are added to it.
         """
-        from mesosctl.engine.catch_up import catch_up, is_cache_incomplete
-
         self._ensure_own_state_folder()
         if only_if_behind and (self._has_caught_up or not is_cache_incomplete(self.cluster)):
             return None
@@ -282,8 +279,6 @@ class Session(Events):
         Two clusters end up with the same folder if they have the same name. In that case, this cluster gets a new
         folder.
         """
-        from mesosctl.engine.catch_up import separate_state_folder
-
         if note := separate_state_folder(self.cluster):
             self.warn(f"note: {note}")
             self.reload()
@@ -347,11 +342,9 @@ class Session(Events):
 
     def status(self) -> ClusterStatus:
         """Ask the hosts what runs on them. If this machine turns out to be out of date, catch up and ask again."""
-        from mesosctl.inspection.status.status import gather_status, with_disasters
-
         with self.run("status") as run:
             # If the cluster is unhealthy, `with_disasters` adds whether ZooKeeper has lost its data or its quorum.
-            status = with_disasters(run, gather_status(run))
+            status = with_disasters(run, status_status.gather_status(run))
         if run.report.interrupted:
             raise KeyboardInterrupt
 

@@ -11,11 +11,9 @@ Every command that changes something has a view of this family:
       MarathonView       for an operation on apps, jobs or secrets, which also emits events while it runs
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
-from typing import ClassVar, Generic, Protocol, TypeVar
+from typing import ClassVar, Protocol
 
 from mesosctl.cli import envelope
 from mesosctl.cli.screen import Fields
@@ -30,16 +28,10 @@ class ShownPlan(Protocol):
         """Whether the operation has anything to change."""
 
 
-P = TypeVar("P", bound=ShownPlan)
-"""The type of an operation's plan."""
-R = TypeVar("R")
-"""The type of an operation's outcome."""
-E = TypeVar("E")
-"""The type of an operation's events."""
-
-
-class View(Generic[P, R]):
+class View[P: ShownPlan, R]:
     """Decides how one operation is shown to the user. A subclass overrides only the methods that it needs.
+
+    `P` is the type of the operation's plan, and `R` the type of its outcome.
 
     If a method's `outcome` is None, the plan was not applied: this was a dry run, or there was nothing to do.
     `document` also gets None if the command has failed.
@@ -99,8 +91,8 @@ class View(Generic[P, R]):
         """Stop any live display, such as a progress table. This is called after success, failure and Ctrl-C alike."""
 
 
-class MarathonView(View[P, R], Generic[P, E, R]):
-    """The view of an operation on Marathon, which emits events between its plan and its outcome."""
+class MarathonView[P: ShownPlan, E, R](View[P, R]):
+    """The view of an operation on Marathon, which emits events of type `E` between its plan and its outcome."""
 
     def __init__(self) -> None:
         self.events: list[E] = []
@@ -119,7 +111,7 @@ class MarathonView(View[P, R], Generic[P, E, R]):
         """Print what has just happened."""
 
 
-class Presenter(Generic[P, R]):
+class Presenter[P: ShownPlan, R]:
     """Calls a view's methods for one operation, and prints the requested document even if the operation fails.
 
         with presenter.reporting_errors():

@@ -8,9 +8,7 @@ Only the clients use these structs. The structs that mesosctl's Marathon also us
 `shared/marathon_model/answers`.
 """
 
-from __future__ import annotations
-
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -25,10 +23,8 @@ Spec = dict[str, Any]
 Document = dict[str, Any]
 """The undecoded JSON of a response. It is only shown to the user, as with `-o json`, and never used for decisions."""
 
-Struct = TypeVar("Struct")
 
-
-def decode_answer(document: object, kind: type[Struct], server: str) -> Struct:
+def decode_answer[Struct](document: object, kind: type[Struct], server: str) -> Struct:
     """Convert the JSON of a response to the type `kind`.
 
     Raises MarathonError if the JSON does not match that type. `server` is the URL for the error message.
@@ -41,7 +37,7 @@ def decode_answer(document: object, kind: type[Struct], server: str) -> Struct:
 
 
 @frozen()
-class Verbatim(Generic[Struct]):
+class Verbatim[Struct]:
     """A response both as a decoded struct and as its original JSON."""
 
     answer: Struct

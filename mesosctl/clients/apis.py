@@ -4,21 +4,18 @@ The addresses, the CA certificates and the credentials come from the cluster's i
 others on the command line. Connections are made directly or through SSH.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from mesosctl.clients.marathon import MarathonClient
-    from mesosctl.clients.master import Master
-    from mesosctl.clients.trash import Trash
-    from mesosctl.clients.volumes import AgentReport, Connect
-    from mesosctl.model import DeclaredCluster, Host
-    from mesosctl.transport.http.client import HttpClient, Login
-    from mesosctl.transport.http.route import Routes
+lazy from mesosctl.clients import endpoints, master
+lazy from mesosctl.clients.marathon import MarathonClient
+lazy from mesosctl.clients.trash import Trash
+lazy from mesosctl.clients.volumes import AgentReport, Connect, ask_agents
+lazy from mesosctl.model import DeclaredCluster, Host, Role
+lazy from mesosctl.transport.http import client
+lazy from mesosctl.transport.http.client import HttpClient, Login
+lazy from mesosctl.transport.http.route import Routes
 
 
 class ClusterApis:
@@ -55,44 +52,31 @@ class ClusterApis:
         """The credentials for Marathon. The user's `login` takes precedence over the inventory."""
         if self._login or not self.cluster:
             return self._login
-        from mesosctl.clients import endpoints
 
         return endpoints.find_login(self.cluster)
 
     @functools.cached_property
     def marathon(self) -> MarathonClient:
-        from mesosctl.clients.marathon import MarathonClient
-
         urls = [url.strip() for url in self._url.split(",") if url.strip()] if self._url else []
         if self.cluster and not urls:
-            from mesosctl.clients import endpoints
-
             urls = endpoints.list_marathon_urls(self.cluster)
         return MarathonClient([self._connect_to_server(url, self.login) for url in urls])
 
-    def master(self) -> Master:
+    def master(self) -> master.Master:
         """Return a client of the leading Mesos master."""
-        from mesosctl.clients import endpoints
-        from mesosctl.clients.master import Master
-        from mesosctl.model import Role
-
         login = endpoints.find_login(self.cluster, Role.MASTER) if self.cluster else None
-        return Master(
+        return master.Master(
             lambda url: self._connect_to_server(url, login),
             endpoints.list_master_urls(self.cluster) if self.cluster else [],
         )
 
     def trash(self) -> Trash:
         """Return a client for the agents' trash, where they keep the data of destroyed volumes for a while."""
-        from mesosctl.clients.trash import Trash
-
         assert self.cluster
         return Trash(self.cluster, self._make_agent_connector(self.cluster))
 
     def agent_reports(self, hosts: Sequence[Host]) -> list[AgentReport]:
         """Ask the agents of these hosts for their tasks and volumes."""
-        from mesosctl.clients.volumes import ask_agents
-
         assert self.cluster
         return ask_agents(self.cluster, self._make_agent_connector(self.cluster), hosts)
 
@@ -104,20 +88,15 @@ class ClusterApis:
 
     def _make_agent_connector(self, cluster: DeclaredCluster) -> Connect:
         """Return a function that connects to the agent at a URL, with the credentials for that agent."""
-        from mesosctl.clients import endpoints
-
         # Create the cached property `_routes` now. Several threads will call the returned function at once, and each
         # thread might otherwise create its own `Routes`.
         _ = self._routes
         return lambda url: self._connect_to_server(url, endpoints.find_agent_login(cluster, url))
 
-    def _connect_to_server(self, url: str, login: Login | None) -> HttpClient:
+    def _connect_to_server(self, url: str, login: Login | None) -> client.HttpClient:
         """Return a client of the server at `url`. The client trusts the cluster's CA, and may connect through SSH."""
-        from mesosctl.transport.http.client import HttpClient
-
         if not self.cluster:
-            return HttpClient(url, login=login, ca_file=self._ca_file)
-        from mesosctl.clients import endpoints
+            return client.HttpClient(url, login=login, ca_file=self._ca_file)
 
         # To verify the servers of a secured cluster, this machine needs the cluster's CA certificate. The certificate
         # is in the vault. Fail early if the vault is missing.
@@ -129,7 +108,7 @@ class ClusterApis:
         authorities = endpoints.get_ca_certificates(self.cluster)
         advice = {} if self._ca_file else endpoints.build_connection_advice(self.cluster)
         renew = functools.partial(self._reconnect_with_new_secrets, self.cluster, url, login)
-        return HttpClient(
+        return client.HttpClient(
             url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice, renew=renew
         )
 
@@ -146,7 +125,5 @@ class ClusterApis:
 
     @functools.cached_property
     def _routes(self) -> Routes:
-        from mesosctl.transport.http.route import Routes
-
         assert self.cluster
         return Routes(self.cluster, via_ssh=self._via_ssh)

@@ -10,23 +10,18 @@ There are two SSH connections. `_pipe` carries the command's input and output, a
 requests.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import struct
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from mesosctl.clients.task_session import CannotRunError, Input, Json, SessionError, Size
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
 from mesosctl.support.polling import wait_until
-
-if TYPE_CHECKING:
-    from mesosctl.transport import Transport
+lazy from mesosctl.transport import Transport
 
 _EXIT_CODE_WAIT_SECONDS = 30.0
 """How long to wait for the exit code after the output has ended."""

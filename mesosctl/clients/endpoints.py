@@ -5,8 +5,6 @@ services may not use TLS yet. `cluster.secure` is then a string instead of a boo
 means that the cluster is fully secured.
 """
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError

@@ -3,13 +3,13 @@
 An exception says which server failed (`where`) and, if possible, what the user can do about it (`fix`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.transport.http.client import HttpAnswer
+lazy from mesosctl.shared.marathon_model import Violation
+lazy from mesosctl.shared.marathon_model.type_errors import explain_violation
 
 RETRY_STATUSES = (502, 503, 504)
 """The HTTP statuses of a Marathon that does not know the leader or cannot reach it. The request may be retried."""
@@ -111,10 +111,6 @@ def _make_locked_error(deployments: Iterable[Any], where: str) -> Locked:
 
 def _describe_wrong_fields(body: dict[str, Any], sent: object) -> list[str]:
     """Return a line for each wrong field, such as `  /container/docker/image: must not be empty`."""
-    # These are imported here, so that commands which succeed start faster.
-    from mesosctl.shared.marathon_model import Violation
-    from mesosctl.shared.marathon_model.type_errors import explain_violation
-
     details = body.get("details")
     if isinstance(details, str):
         return [f"  {details}"]

@@ -5,12 +5,10 @@ Only the Marathon that comes with mesosctl has jobs, and Apache Marathon does no
 The `embed` arguments name optional parts to include in a response, such as `activeRuns`.
 """
 
-from __future__ import annotations
-
 import random
 import string
 from collections import defaultdict
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from mesosctl.clients.answers import decode_answer
@@ -18,8 +16,6 @@ from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import Json, MarathonClient
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
 from mesosctl.support.spelling import find_near_names
-
-Answer = TypeVar("Answer")
 
 _JOBS = "/v1/jobs"
 _WITH_SCHEDULES = "/v0/scheduled-jobs"
@@ -134,7 +130,7 @@ class JobClient:
                 f"Job '{id}' does not exist", where=self.marathon.url, fix=_suggest_job(id, job_ids)
             ) from None
 
-    def _decode(self, answer: object, kind: type[Answer]) -> Answer:
+    def _decode[Answer](self, answer: object, kind: type[Answer]) -> Answer:
         return decode_answer(answer, kind, self.marathon.url)
 
 

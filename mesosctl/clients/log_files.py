@@ -1,7 +1,5 @@
 """Fetches pages of a task's logs through Marathon, and makes pages from plain files where a server has none."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import accumulate, pairwise

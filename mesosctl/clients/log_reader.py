@@ -3,8 +3,6 @@
 `shared/log_pages.py` explains positions and marks. A reader holds one page and one unfinished line at a time.
 """
 
-from __future__ import annotations
-
 import codecs
 import math
 from collections.abc import Iterable, Iterator

@@ -10,8 +10,6 @@ A method that changes something usually returns the `Deployment` that Marathon h
 overrides a deployment that is in progress. With `check`, old instances stay until their replacements have passed it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -30,7 +28,6 @@ from mesosctl.clients.answers import (
     LogSources,
     QueueAnswer,
     Spec,
-    Struct,
     Verbatim,
     decode_answer,
 )
@@ -123,7 +120,7 @@ class MarathonClient:
         # Releases up to 0.12.0 send no header, but their web UI has had the release since 0.7.0.
         try:
             script = self._send_request("GET", "/ui/page/version.js").body.decode(errors="replace")
-        except (NotFound, Forbidden):
+        except NotFound, Forbidden:
             return ""
         match = re.search(r'MESOSCTL_VERSION = "(.*)"', script)
         return match[1] if match else ""
@@ -243,7 +240,7 @@ class MarathonClient:
         """
         try:
             return self._get(ports.ListenerList, ports.LISTENERS_PATH, {"id": id, "instance": instance}).listeners
-        except (NotFound, Forbidden):  # The master checks the credentials too.
+        except NotFound, Forbidden:  # The master checks the credentials too.
             return None
 
     def is_attached(self, service: Literal["ingress", "names"]) -> bool:
@@ -258,7 +255,7 @@ class MarathonClient:
         """
         try:
             answer = self._send_request("POST", verdict.PATH, msgspec.to_builtins(change), is_repeatable=True)
-        except (NotFound, NoSuchMethod, Forbidden):
+        except NotFound, NoSuchMethod, Forbidden:
             return None
         return decode_answer(self._parse_json(answer), verdict.Verdict, self.url)
 
@@ -397,10 +394,10 @@ class MarathonClient:
         deployment_id = change.deployment_id or answer.headers.get("marathon-deployment-id") or listed_id
         return Deployment(deployment_id, change.version)
 
-    def _get(self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
+    def _get[Struct](self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
         return decode_answer(self._parse_json(self._send_request("GET", path, query=query)), kind, self.url)
 
-    def _get_if_supported(self, kind: type[Struct], path: str, id: str, **query: str) -> Struct | None:
+    def _get_if_supported[Struct](self, kind: type[Struct], path: str, id: str, **query: str) -> Struct | None:
         """GET a route for one app or pod, or return None if this Marathon does not have the route."""
         try:
             return self._get(kind, path, {"id": id, **query})

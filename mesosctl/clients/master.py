@@ -6,8 +6,6 @@ The master may be Apache Mesos, or the compatible master that comes with mesosct
 under `/page/`. If those routes are missing, the methods that use them return empty results.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -4,8 +4,6 @@ Marathon gets a new id when its framework is torn down or times out, or when Zoo
 stay on their agents with their data, but Marathon uses only reservations that carry its current id.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from mesosctl.clients.apis import ClusterApis

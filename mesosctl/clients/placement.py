@@ -6,8 +6,6 @@ constraints, regions, scalar resources and host ports. It ignores Mesos roles, k
 Marathon's policy for agents with GPUs.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -166,7 +164,7 @@ def _allows(constraint: Constraint, agent_value: str | None, placed_values: Coll
     """
     try:
         return allows(constraint, agent_value, placed_values)
-    except (re.error, ValueError):
+    except re.error, ValueError:
         # Apache Marathon accepts Java regular expressions that Python cannot evaluate. In that case, assume that the
         # agent is allowed. A caller that moves an instance will then wait for a replacement. The opposite assumption
         # would make the caller kill the instance without a replacement, which is worse.

@@ -1,7 +1,5 @@
 """Recognises the test app that `bootstrap` deploys for a moment, so that it is not taken for a user's app."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

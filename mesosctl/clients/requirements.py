@@ -5,8 +5,6 @@ definition as plain JSON, instead of using mesosctl's parser for definitions. Th
 Marathon accepts, and a drain must move those apps too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ Files are read with the operator API's READ_FILE call, which returns the exact b
 text instead. If a file is not valid UTF-8, the length of that text does not tell how far the file was read.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
@@ -71,7 +69,7 @@ class Agents:
                         agent["id"]: f"{scheme}://{agent['pid'].rpartition('@')[2]}"
                         for agent in _parse_agent_entries(answer)
                     }
-            except (TransportError, ValueError):
+            except TransportError, ValueError:
                 continue
         return {}
 

@@ -6,8 +6,6 @@ framework and kills its tasks, even if mesosctl has crashed.
 The scheduler uses Mesos' v1 scheduler API with JSON (docs/scheduler-http-api.md of Apache Mesos).
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import queue

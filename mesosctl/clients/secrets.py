@@ -1,8 +1,5 @@
 """A client of Marathon's secrets API. Only the Marathon that comes with mesosctl has this API."""
 
-from __future__ import annotations
-
-from typing import TypeVar
 from urllib.parse import quote
 
 import msgspec
@@ -11,8 +8,6 @@ from mesosctl.clients.answers import decode_answer
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.shared.marathon_model.answers.secrets import PATH, SecretList, SecretStatus, SecretUpdate
-
-Answer = TypeVar("Answer")
 
 
 class SecretClient:
@@ -50,5 +45,5 @@ class SecretClient:
         body, query = msgspec.to_builtins(update), {"force": str(force).lower()}
         return self._decode(self._marathon.request("PUT", f"{PATH}/{quote(name)}", body, query), SecretStatus)
 
-    def _decode(self, answer: object, kind: type[Answer]) -> Answer:
+    def _decode[Answer](self, answer: object, kind: type[Answer]) -> Answer:
         return decode_answer(answer, kind, self._marathon.url)

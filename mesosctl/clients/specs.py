@@ -5,8 +5,6 @@ half of this module reads and changes definitions of either kind. The functions 
 `MarathonClient`, and make the right call for the kind.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Mapping, Sequence

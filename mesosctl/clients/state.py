@@ -8,13 +8,10 @@ The Marathon that comes with mesosctl also sends a `diagnosis`, which has the ap
 Apache Marathon sends no diagnosis. In that case, this module derives the status and the cause from the other fields.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import field, replace
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from mesosctl.clients.answers import AppOrPod, DeclinedOffers, DeploymentAnswer, QueueAnswer, Spec
 from mesosctl.errors import UsageError
@@ -37,9 +34,7 @@ from mesosctl.shared.marathon_model.answers.status import (
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracket_ipv6, plural
 from mesosctl.transport.http import server_time
-
-if TYPE_CHECKING:
-    from mesosctl.clients.master import Agent
+lazy from mesosctl.clients.master import Agent
 
 _ENDING_STATES = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
 """A task or a pod's instance in one of these states no longer serves requests."""
@@ -181,7 +176,7 @@ class TaskFailure:
         """The seconds since the failure, or infinity if the time of the failure cannot be parsed."""
         try:
             return server_time.now() - datetime.fromisoformat(self.at).timestamp()
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return float("inf")
 
     @property

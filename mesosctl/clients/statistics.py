@@ -8,14 +8,11 @@ load average instead of CPU time. So this module adds up the usage of the contai
 of the host.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from functools import partial
-from typing import TypeVar
 
 import msgspec
 
@@ -23,7 +20,6 @@ from mesosctl.clients.master import AgentUse, ContainerUse, HostAmount
 from mesosctl.errors import MesosctlError
 from mesosctl.transport.http.client import HttpClient
 
-Answer = TypeVar("Answer")
 INTERVAL_SECONDS = 1.0
 """The time between the two samples from which CPU usage is computed."""
 _PARALLEL_REQUESTS = 32
@@ -54,14 +50,14 @@ def measure_usage(connect: Callable[[str], HttpClient], urls: Mapping[str, str])
     Agents report only the total CPU time so far, so the statistics are sampled twice.
     """
 
-    def ask(path: str, kind: type[Answer], id: str) -> Answer | None:
+    def ask[Answer](path: str, kind: type[Answer], id: str) -> Answer | None:
         with suppress(MesosctlError, msgspec.MsgspecError), closing(connect(urls[id])) as server:
             answer = server.get(path)
             if answer.status == 200:
                 return msgspec.json.decode(answer.body, type=kind)
         return None
 
-    def ask_all(ids: Sequence[str], path: str, kind: type[Answer]) -> dict[str, Answer]:
+    def ask_all[Answer](ids: Sequence[str], path: str, kind: type[Answer]) -> dict[str, Answer]:
         with ThreadPoolExecutor(_PARALLEL_REQUESTS) as pool:
             answers = zip(ids, pool.map(partial(ask, path, kind), ids), strict=True)
             return {id: answer for id, answer in answers if answer is not None}

@@ -7,8 +7,6 @@ terminal.
 Some agents do not support such sessions in Docker containers. `docker_session.py` is the alternative for those agents.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json
@@ -253,7 +251,7 @@ class TaskSession:
             for record in _read_records(self._output):
                 if data := record.get("data"):
                     yield data["type"] == "STDERR", base64.b64decode(data.get("data", ""))
-        except (OSError, http.client.HTTPException, ValueError):
+        except OSError, http.client.HTTPException, ValueError:
             what = "the connection was lost before the command ended; it may have done part of its work"
             raise SessionError(what, where=self._agent.host, fix=_AGENT_STATE_ADVICE) from None
 

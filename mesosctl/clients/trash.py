@@ -10,8 +10,6 @@ The trash is also used to fill a volume with new data, such as a backup. The dat
 The agent of Apache Mesos has no trash, so only its live volumes are reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -5,8 +5,6 @@ the hosts. So this module asks every agent in the inventory, even an agent that 
 requests use only the route `/state`, which is the same in every release of mesosctl and in Apache Mesos.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -3,8 +3,6 @@
 The drain of a host, for example, scales an app up and then retires its instances on that host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from mesosctl.clients.marathon import MarathonClient

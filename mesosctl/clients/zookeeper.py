@@ -3,8 +3,6 @@
 This module uses the ZooKeeper client of the kazoo library, and replaces the client's sockets with SSH tunnels.
 """
 
-from __future__ import annotations
-
 import logging
 import socket
 import time
@@ -13,11 +11,17 @@ from contextlib import contextmanager
 from itertools import cycle
 from typing import Any
 
+lazy from kazoo.client import KazooClient
+lazy from kazoo.exceptions import KazooException, NoAuthError
+lazy from kazoo.handlers.threading import SequentialThreadingHandler
+lazy from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
+
 from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.transport import TransportError
+lazy from mesosctl.transport.http.route import Routes
 
 CONNECT_SECONDS = 60
 CREDENTIALS_ADVICE = (
@@ -40,13 +44,6 @@ def open_session(
     The client tries `servers` in turn for up to `seconds`. By default it tries all ZooKeeper hosts. Raises
     MesosctlError if no server answers. Errors of kazoo inside the `with` block are converted to MesosctlError too.
     """
-    from kazoo.client import KazooClient
-    from kazoo.exceptions import KazooException, NoAuthError
-    from kazoo.handlers.threading import SequentialThreadingHandler
-    from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
-
-    from mesosctl.transport.http.route import Routes
-
     servers = servers or cluster.with_role(Role.ZOOKEEPER)
     if not servers:
         raise MesosctlError("no host has the role zookeeper", where=str(cluster.path))

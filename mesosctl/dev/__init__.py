@@ -9,8 +9,6 @@ The processes and their URLs are listed in the *record*, the file `dev/cluster.j
 Marathon.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import secrets
@@ -85,7 +83,7 @@ def read_cluster_record() -> DevCluster | None:
     """
     try:
         return DevCluster(**json.loads(_record_path().read_text(encoding="utf-8")))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return None
 
 
@@ -331,7 +329,7 @@ def _fetch_json(url: str) -> Mapping[str, object]:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
             document: Mapping[str, object] = json.load(answer)
             return document
-    except (OSError, ValueError, urllib.error.URLError):
+    except OSError, ValueError, urllib.error.URLError:
         return {}
 
 

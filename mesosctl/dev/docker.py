@@ -1,7 +1,5 @@
 """Finds the Docker engine for the local cluster of `mesosctl dev`, and removes that cluster's containers."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

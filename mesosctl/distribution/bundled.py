@@ -19,8 +19,6 @@ looked up by a fingerprint of its inputs instead. For each bundle, the cache has
 contains the digest. The code calls this file the bundle's *mark*.
 """
 
-from __future__ import annotations
-
 import functools
 import gzip
 import hashlib

@@ -7,8 +7,6 @@ they work wherever this machine's apt works.
 The module reads sources.list(5) in both of its formats, and the output of `apt-config dump`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator
@@ -121,7 +119,7 @@ def read_download_settings() -> str:
     """Return this machine's apt settings that affect downloads, as lines of an apt.conf, or "" without apt."""
     try:
         dump = subprocess.run(["apt-config", "dump"], capture_output=True, text=True, check=True).stdout
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
     return "".join(f"{line}\n" for line in dump.splitlines() if DOWNLOAD_SETTING.match(line))
 

@@ -11,8 +11,6 @@ The metadata is specified in "Dependency specifiers", "Recording installed proje
 at packaging.python.org.
 """
 
-from __future__ import annotations
-
 import platform
 import re
 import shlex

@@ -3,8 +3,6 @@
 The libraries of one platform are one zip file, so that a cleaner of caches cannot delete some of them unnoticed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

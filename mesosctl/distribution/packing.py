@@ -1,7 +1,5 @@
 """Packs the runtime in another thread, so that downloading its libraries overlaps with the checks and the question."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from concurrent.futures import wait
 

@@ -8,8 +8,6 @@ A tarball with an HTTP(S) URL is downloaded into the local folder where mesosctl
 named after its checksum. No tarball is used unless it has the expected SHA-256.
 """
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import shutil

@@ -3,8 +3,6 @@
 `dependencies.py` needs this when it downloads the runtime's packages through a proxy that intercepts TLS.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 from collections.abc import Sequence

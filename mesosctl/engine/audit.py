@@ -11,8 +11,6 @@ Several operators may manage a cluster from different machines, and each machine
 host also logs all changes that were made to that host, from any machine. `read_host_logs` fetches the hosts' logs.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -6,8 +6,6 @@ Many commands refresh the cache as a side effect, when they query the hosts for 
 commands, which would otherwise work with a missing or outdated cache.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from mesosctl.engine.run import Run
@@ -23,6 +21,8 @@ from mesosctl.tasks import identity
 from mesosctl.tasks.record import cache, folder
 from mesosctl.tasks.safety_checks import identity as identity_checks
 from mesosctl.transport.configuration.endpoint import Endpoints
+lazy from mesosctl.transport import host_key_scan
+lazy from mesosctl.transport.pool import open_transport
 
 
 def is_cache_incomplete(cluster: Cluster) -> bool:
@@ -110,11 +110,7 @@ def gather_verified_facts(
 
     A host is left out if it does not answer, or if its SSH host key cannot be verified.
     """
-    # Importing Paramiko takes longer than many commands.
-    from mesosctl.transport.host_key_scan import select_verifiable_hosts
-    from mesosctl.transport.pool import open_transport
-
-    verifiable_hosts = select_verifiable_hosts(cluster, hosts)
+    verifiable_hosts = host_key_scan.select_verifiable_hosts(cluster, hosts)
     if not verifiable_hosts:
         return {}
     with Run(

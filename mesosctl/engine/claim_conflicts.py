@@ -7,8 +7,6 @@ This module only adds the occupants to the host's `Facts`. A later safety check 
 occupants.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shlex

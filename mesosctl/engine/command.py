@@ -13,8 +13,6 @@ are collected on the host. They are printed on standard output, between a third 
 marker.
 """
 
-from __future__ import annotations
-
 import secrets
 import shlex
 from collections.abc import Callable

@@ -8,8 +8,6 @@ will keep data. `render_script` returns the text of a script, preceded by assign
 The code is appended to the shell program that gathers the ordinary facts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from mesosctl.engine.scripts import render_script

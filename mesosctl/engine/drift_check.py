@@ -17,8 +17,6 @@ that a stage is up to date expires if any of these things happens:
 When a finding has expired, the host is checked again. Findings are never kept from one run to the next.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

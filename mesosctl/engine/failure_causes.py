@@ -4,8 +4,6 @@ A "cause" is a short id such as `no-space`, which also appears in reports. A "fi
 `KNOWN_CAUSES` lists the typical error messages and the fix for each cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ lines of the form `NONCE KEY VALUE`. The nonce is a random word that distinguish
 `FactsReader` collects the lines, and converts them to a `Facts` object.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 import secrets

@@ -5,8 +5,6 @@ output. The caller provides the function that executes the program, so that eith
 Ansible's can be used.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Sequence
 

@@ -8,8 +8,6 @@ Names of the same kind are alternatives: `m1,m2` selects both hosts. Names of di
 selects the hosts that match `m*` and are agents.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 

@@ -5,8 +5,6 @@ the progress events of all those threads. `SerialListener` holds a lock around e
 not be thread-safe.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 

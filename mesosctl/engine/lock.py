@@ -9,8 +9,6 @@ once. This is safe because the new run holds the file lock, which proves that th
 another control machine is respected until it expires, or until `mesosctl unlock` releases it.
 """
 
-from __future__ import annotations
-
 import fcntl
 import getpass
 import hashlib
@@ -212,7 +210,7 @@ def is_running_here(holder: Holder) -> bool:
         os.kill(holder.control_pid, 0)
     except PermissionError:
         return True
-    except (ProcessLookupError, OverflowError):
+    except ProcessLookupError, OverflowError:
         return False
     return holder.control_pid != os.getpid()
 

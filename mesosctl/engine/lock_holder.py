@@ -5,8 +5,6 @@ host at once (see `lock.py`). If a host is already locked, the shell program pri
 `Holder.parse` reads that line.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 

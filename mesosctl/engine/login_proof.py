@@ -8,8 +8,6 @@ Hosts are changed in parallel, so a bad upgrade could still break many hosts at 
 first, and similar hosts wait until the first host has passed this check.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

@@ -4,14 +4,12 @@ A script reports values with `tell KEY VALUE`, which prints the line `NONCE KEY 
 lines from any other output. A `PrintedValues` collects them by key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 
 from mesosctl.engine.failure_causes import to_host_failure
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import ValueCollector, run_query
+from mesosctl.engine.scripts import run_query
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure
@@ -58,7 +56,7 @@ def ask_without_failing(
     return answers, {name: failure for name, failure in failures.items() if name not in answers}
 
 
-def ask_one(
+def ask_one[ValueCollector: PrintedValues](
     run: Run, host: Host, script: str, make_collector: Callable[[str], ValueCollector], *, timeout: float
 ) -> ValueCollector:
     """Run a script on one host, and return what it printed. Raises TransportError.

@@ -1,7 +1,5 @@
 """Recognizes a cluster whose inventory has got another name, so that it keeps this machine's keys."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

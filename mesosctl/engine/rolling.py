@@ -16,8 +16,6 @@ follow in up to ten batches. If the service does not come up on some host, the r
 configuration thus takes down as few hosts as possible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from mesosctl.model.report import Action, HostFailure, Status

@@ -22,8 +22,6 @@ reads its output, it releases the host's lock and exits. A pending restart of a 
 so the next run will do that restart.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

@@ -4,12 +4,9 @@ The scripts are `*.sh` files next to the modules that use them. They report valu
 the line `NONCE KEY VALUE`. The random nonce separates these lines from any other output.
 """
 
-from __future__ import annotations
-
 import secrets
 import shlex
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
 from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.facts.answer import PrintedValues
@@ -21,8 +18,6 @@ TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
 `$n` is the nonce. `assemble_program`, which joins pieces of shell code into a program, sets that variable.
 """
 
-ValueCollector = TypeVar("ValueCollector", bound=PrintedValues)
-
 
 def render_script(name: str, variables: Mapping[str, str]) -> str:
     """Return the script at the path `name` in the mesosctl package, preceded by assignments of its `variables`."""
@@ -30,7 +25,7 @@ def render_script(name: str, variables: Mapping[str, str]) -> str:
     return head + read_script(name)
 
 
-def run_query(
+def run_query[ValueCollector: PrintedValues](
     scripts: Sequence[str],
     host: str,
     execute: Callable[[str, Callable[[str], None]], object],

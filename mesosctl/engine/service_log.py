@@ -4,8 +4,6 @@ The services log in different formats. Apache Mesos uses glog, and ZooKeeper and
 also print plain lines to standard error, before their logging is set up or when they give up.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

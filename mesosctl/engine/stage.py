@@ -12,8 +12,6 @@ Such services are called "foreign". In every stage, the foreign services restart
 stage's other resources.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Defines `Step`, the unit of work that a command passes to the engine, which applies it to the hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from mesosctl.facts import Facts

@@ -6,8 +6,6 @@ a command that uses the files.
 A file is not sent again if the host already has it. mesosctl learns that from the host's `Facts`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import BinaryIO
 

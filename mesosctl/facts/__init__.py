@@ -5,8 +5,6 @@ output. The code in `mesosctl.tasks` then decides from the facts what a host mus
 queries a host itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 

@@ -4,8 +4,6 @@ A home and a group cannot be derived from a name. The account `bob@corp.example`
 belong to `domain users`. So `facts/accounts.sh` asks the host's user database.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 

@@ -4,8 +4,6 @@ The program prints lines of the form `NONCE KEY VALUE`, and finally the key `end
 these lines apart from any other output, such as a login banner.
 """
 
-from __future__ import annotations
-
 
 class PrintedValues:
     """The values of each key that one program printed, in their order."""

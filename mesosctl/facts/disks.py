@@ -4,8 +4,6 @@
 `read` to parse its output.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.facts.answer import PrintedValues

@@ -4,8 +4,6 @@
 `read` to parse its output.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re
@@ -249,7 +247,7 @@ def read(answer: PrintedValues) -> DockerFacts:
 def _parse_object(text: str) -> dict[str, Any]:
     try:
         return dict(json.loads(text))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return {}
 
 

@@ -1,7 +1,5 @@
 """Facts about what a start of Docker could do to a host: drop forwarded traffic, reload firewalld, wake containers."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from typing import NamedTuple

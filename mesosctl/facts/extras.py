@@ -5,8 +5,6 @@ fields of the other groups hold a `NotGathered` placeholder, which raises an err
 that nobody has gathered is never mistaken for an empty value.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable
 from dataclasses import replace

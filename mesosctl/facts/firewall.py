@@ -3,8 +3,6 @@
 `facts/firewall.sh` collects them on the host, and `mesosctl.engine.gather` calls `read` to parse its output.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence

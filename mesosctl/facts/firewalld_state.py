@@ -1,7 +1,5 @@
 """Parses firewalld's whole running and saved state, which `facts/docker_start.sh` prints before Docker reloads it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

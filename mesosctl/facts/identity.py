@@ -4,8 +4,6 @@ Safety checks use these facts to notice when an inventory lists a host of anothe
 `facts/authorities.sh` collect them on the host, and `read` parses the output of those scripts.
 """
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.facts.answer import PrintedValues

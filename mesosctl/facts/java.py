@@ -1,7 +1,5 @@
 """Facts about the Java that a host already has. `facts/java.sh` collects them on hosts that may need Java."""
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.facts.answer import PrintedValues

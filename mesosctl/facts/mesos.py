@@ -7,8 +7,6 @@ The script locates each service's configuration by reading the service's start s
 inventory would not be reliable, because the operator may have changed the prefix since the installation.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping

@@ -8,8 +8,6 @@ An "occupant" is another program's file, directory or listening process that obs
 defines the occupants' classes. `mesosctl.engine.claim_conflicts` finds the occupants.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.support.frozen import frozen
 

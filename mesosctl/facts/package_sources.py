@@ -1,7 +1,5 @@
 """What a host's package manager has reported about its package sources."""
 
-from __future__ import annotations
-
 from mesosctl.support.frozen import frozen
 
 

@@ -7,8 +7,6 @@ that script's input, and `read` parses its output.
 declares. `mesosctl.inspection.proxy` runs the trials.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Mapping

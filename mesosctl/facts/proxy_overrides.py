@@ -3,8 +3,6 @@
 `facts/proxy_overrides.sh` sends them, and `tasks/proxy/overrides` finds and edits the settings.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import asdict, field
@@ -158,5 +156,5 @@ def _parse_note(text: str) -> EditNote | None:
         fields = json.loads(text)
         values = tuple(ReplacedValue(**value) for value in fields["values"])
         return EditNote(path=fields["path"], kinds=tuple(fields["kinds"]), values=values)
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return None

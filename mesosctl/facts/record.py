@@ -3,8 +3,6 @@
 `facts/record.sh` prints these files, `read` parses its output, and `mesosctl.tasks.record` evaluates the result.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import field
 

@@ -5,8 +5,6 @@ services on the other hosts. `mesosctl check` and `mesosctl verify` both run `ss
 effective settings. This module evaluates those settings by the rules of sshd_config(5).
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

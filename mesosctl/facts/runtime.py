@@ -4,8 +4,6 @@ A *build* consists of mesosctl's own sources, and of the libraries that pip has 
 packed it. So two installations of one release of mesosctl often make different builds.
 """
 
-from __future__ import annotations
-
 import posixpath
 
 from mesosctl.facts.answer import PrintedValues

@@ -1,7 +1,5 @@
 """Facts about the site's own services at the ports that an agent offers to tasks. `site_listeners.sh` collects them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 `facts/ssh.sh` collects the facts. `variables` supplies that script's input, and `read` parses the script's output.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Facts about the certificates that the operator has supplied, and about monitoring's TLS. `tls.sh` prints them."""
 
-from __future__ import annotations
-
 import base64
 from dataclasses import field
 

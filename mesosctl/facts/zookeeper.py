@@ -5,8 +5,6 @@ avoid changes that would lose data. `facts/zookeeper.sh` collects the facts. `va
 and `read` parses its output.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import field

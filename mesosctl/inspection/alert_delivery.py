@@ -5,8 +5,6 @@ before and after the test. There are separate counters for each *integration*, w
 of receiver such as webhook or email.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

@@ -8,8 +8,6 @@ and log4j). The script converts the timestamps of Apache Mesos and Clusterd to t
 the format `short-unix` of journalctl(1). A line without a timestamp continues the entry before it.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Such a host answers slowly. That is not a fault in itself, but `mesosctl doctor`
 timeouts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 `package_sources.sh` runs apt or dnf, and `check/package_sources.py` judges the results.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ These services log one line of JSON for each API request that changed something 
 each service's log files and from its systemd journal, and merged by time.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterable, Iterator

@@ -4,8 +4,6 @@ Most commands learn that while they gather the facts about each host, but these 
 recorded in `certificate_ends`, so that these commands too can warn about certificates that expire soon.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from mesosctl.engine.probe import ask_one

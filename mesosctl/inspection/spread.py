@@ -3,8 +3,6 @@
 If that single host fails, the whole app is down. `mesosctl doctor` shows this as a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import closing
 

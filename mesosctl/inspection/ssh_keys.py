@@ -7,8 +7,6 @@ and a copy of the nodes' key.
 The search finds every key in the two blocks. Outside the blocks, it only looks for keys that have been revoked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -4,8 +4,6 @@ The advice carries over each host's address, user and port. It lists all other v
 values may be passwords.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Lists the settings that a run applies to a host, and compares them with those that the host has stored."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -17,6 +15,7 @@ from mesosctl.model.host import HOST
 from mesosctl.model.mesos import MesosAgent
 from mesosctl.settings.fields import Key
 from mesosctl.settings.section import Section
+lazy from mesosctl.security.secured import remove_vault_settings
 
 
 class Scope(NamedTuple):
@@ -67,8 +66,6 @@ _MERGED_KEYS = ("mesos.agent.", "docker.settings", "packages")
 def list_settings(cluster: Cluster, components: Mapping[str, Collection[str]]) -> dict[str, SettingsByScope]:
     """Return the settings that each host gets with its `components`. Both mappings have the hosts' names as keys."""
     if cluster.vault:
-        from mesosctl.security.secured import remove_vault_settings  # loads OpenSSL
-
         cluster = remove_vault_settings(cluster)
     listing = Listing(cluster, {})
     shared = _index_values(

@@ -1,6 +1,6 @@
 """Checks the inventory's `browser_certificate`. Its dates are left to a safety check, which knows whether it is new."""
 
-from __future__ import annotations
+lazy from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from mesosctl.inventory.server_certificates import ChainFlaw, check_certificate_file
 from mesosctl.model import DeclaredCluster, Role, Secret
@@ -39,8 +39,6 @@ def _check_names(cluster: DeclaredCluster, pem: str) -> ChainFlaw | None:
 
 def _check_for_browsers(pem: str) -> ChainFlaw | None:
     """Return a flaw that OpenSSL accepts, but that would keep browsers from getting the intended certificate."""
-    from cryptography.hazmat.primitives.asymmetric import ec, rsa
-
     first, *others = read_chain(pem)
     key = first.public_key()
     curve = key.curve.name if isinstance(key, ec.EllipticCurvePublicKey) else ""

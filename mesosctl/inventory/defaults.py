@@ -7,14 +7,11 @@ The fields of these keys declare the value that turns the feature off. The hosts
 must not change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import IPv4Network, ip_address
-from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from mesosctl.model import DeclaredCluster, FirewallMode, Role, old_defaults
 from mesosctl.model.distribution import Capability
@@ -24,9 +21,8 @@ from mesosctl.model.state import ClusterState
 from mesosctl.settings.reader import KeyPath
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
-
-if TYPE_CHECKING:
-    from mesosctl.model.record import Record
+lazy from mesosctl.model import record
+lazy from mesosctl.model.record import Record
 
 LONGEST_TASK_USER = 20
 """The maximum length of `hardening.task_user` if each Marathon group gets its own Unix account.
@@ -187,9 +183,8 @@ def _read_cached_record(cluster: DeclaredCluster) -> Record | None:
     state = ClusterState(cluster.state_dir)
     if not state.record.exists():
         return None
-    from mesosctl.model.record import read_cached
 
-    return read_cached(state)
+    return record.read_cached(state)
 
 
 def _with_defaults(cluster: DeclaredCluster, withheld: Collection[str]) -> DeclaredCluster:
@@ -253,8 +248,8 @@ def _replace_at_path(settings: Any, path: KeyPath, value: Any) -> Any:
     """
     name, rest = path[0], path[1:]
     if isinstance(settings, Mapping) and value is None:
-        return MappingProxyType({flag: text for flag, text in settings.items() if flag != name})
+        return frozendict({flag: text for flag, text in settings.items() if flag != name})
     if isinstance(settings, Mapping):
-        return MappingProxyType({**settings, name: value})
+        return frozendict({**settings, name: value})
     new_value = _replace_at_path(getattr(settings, name), rest, value) if rest else value
     return replace(settings, **{name: new_value})

@@ -4,8 +4,6 @@ This is one of the checks of `mesosctl.inventory.checks`. Problems are reported 
 the disk.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from pathlib import PurePosixPath
 

@@ -1,7 +1,5 @@
 """Checks that the keys of an inventory agree about Docker's daemon.json."""
 
-from __future__ import annotations
-
 import re
 from pathlib import PurePosixPath
 from typing import Any

@@ -8,8 +8,6 @@ An "entry" is a key together with its value. "Flow" is YAML's style with bracket
 any value in that style.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Callable, Mapping, Sequence

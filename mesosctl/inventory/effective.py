@@ -4,8 +4,6 @@ A value may be set in the inventory, come from `defaults.py`, follow from other 
 Secrets are never shown.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import re

@@ -8,8 +8,6 @@ The module also keeps a new export from dropping entries of `lost_hosts`. That k
 The cluster must keep blocking those addresses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

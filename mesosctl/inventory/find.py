@@ -1,7 +1,5 @@
 """Finds the inventory file or Marathon's address for a command, from an option or from the environment."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

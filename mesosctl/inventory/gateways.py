@@ -5,8 +5,6 @@ would all have the same entry. So each of them gets a generated entry instead, s
 127.0.0.1:2201.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Sequence

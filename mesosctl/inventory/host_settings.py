@@ -8,8 +8,6 @@ which applies to all agents. The second layer is the sets that list the host. Th
 in `host_settings` and in the inventory's top-level mapping `hosts`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

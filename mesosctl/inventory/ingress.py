@@ -4,8 +4,6 @@ These checks run if any host has the role `ingress`. Problems are not raised. Th
 with the path of the key at fault, so that the message can show the key's line.
 """
 
-from __future__ import annotations
-
 from mesosctl.errors import Severity
 from mesosctl.inventory.server_certificates import check_certificate_file
 from mesosctl.model import DeclaredCluster, Role

@@ -4,8 +4,6 @@ Marathon and the master would not start with an unknown limit, so `mesosctl.inve
 report the mistake beforehand.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import DeclaredCluster
 from mesosctl.model.distribution import Capability
 from mesosctl.settings.problem import find_closest_match

@@ -8,8 +8,6 @@ The order within the lists has no meaning. This module sorts the hosts, so that 
 host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from ipaddress import ip_address

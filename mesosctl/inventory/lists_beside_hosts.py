@@ -3,8 +3,6 @@
 Such a list only adds its role. An entry is the name or address of a host in the mapping, or else a further host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple

@@ -5,8 +5,6 @@ each other. `load_inventory` returns the cluster or raises an error. `read` and 
 a `Loaded`, which has the cluster, the errors and the warnings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from pathlib import Path

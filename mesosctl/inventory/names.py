@@ -3,8 +3,6 @@
 `mesosctl.inventory.checks` calls this if names are enabled and the cluster has agents.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from ipaddress import IPv4Network, ip_address
 

@@ -5,8 +5,6 @@ mesosctl derives a name from the file's path and the masters' addresses. Once th
 move the file and change the masters without losing that state.
 """
 
-from __future__ import annotations
-
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory import edit
 from mesosctl.model import DeclaredCluster, folders
@@ -39,7 +37,7 @@ def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
             name_in_file = edit.read_cluster_name(data)
             if name_in_file is None:
                 edit.write(cluster.path, edit.with_name(cluster.path, data, cluster.name))
-        except (OSError, MesosctlError):
+        except OSError, MesosctlError:
             return (
                 f"the cluster's name could not be written into {cluster.path}. Add `name: {cluster.name}` before you "
                 "move the file or change its masters"

@@ -1,7 +1,5 @@
 """Translates inventories between today's defaults and the editions of 0.12.0, for `state import` and `rollback`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.inventory import edit

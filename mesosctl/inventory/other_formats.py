@@ -4,8 +4,6 @@ The usual messages about syntax and unknown keys would not help with these mista
 unquoted range of hosts as in `agents: [web[1:3]]`, a plain list of hosts, and the definition of an app.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from itertools import takewhile

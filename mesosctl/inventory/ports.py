@@ -4,8 +4,6 @@ Problems are not raised. They are reported to the `SettingsReader` with the path
 `("marathon", "port")`, so that the message can show the key's line.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

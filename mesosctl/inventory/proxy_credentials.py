@@ -3,8 +3,6 @@
 The password stays in memory. The inventory gets only the user name, and a reference to a variable.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Each function returns the new content, or raises RefusedError if the file cannot be edited safely.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Generates the JSON Schema (draft 2020-12) with which editors complete, explain and check an inventory file."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from mesosctl.inventory.defaults import DEFAULTS

@@ -4,18 +4,19 @@ The file is PEM, with the certificate, its chain and its private key. The limits
 OpenSSL's security level 2, which is the default on the supported systems.
 """
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy from cryptography import x509
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
+lazy from cryptography.hazmat.primitives.serialization import load_pem_private_key
+lazy from cryptography.x509 import Certificate
 
 from mesosctl.errors import Severity
 from mesosctl.model import Secret
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.references import LITERAL
-
-if TYPE_CHECKING:
-    from cryptography.x509 import Certificate
 
 _MIN_KEY_BITS = 2048
 _MIN_ELLIPTIC_CURVE_BITS = 224
@@ -61,10 +62,6 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
     The key must have no passphrase, and must belong to the first certificate. No certificate may have a weak key or a
     weak signature.
     """
-    from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.serialization import load_pem_private_key
-
     if flaw := _check_layout(pem):
         return flaw
 
@@ -72,7 +69,7 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
         key = load_pem_private_key(pem.encode(), None)
     except TypeError:
         return ChainFlaw("has a key with a passphrase", "the key as `openssl pkey -in KEY` prints it")
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return ChainFlaw("has a key that cannot be read", _EXPECTED_LAYOUT)
 
     try:
@@ -90,7 +87,7 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
         for certificate in chain:
             if flaw := _check_key_size(certificate) or _check_signature(certificate):
                 return flaw
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return ChainFlaw("has a certificate that cannot be read", _EXPECTED_LAYOUT)
     return None
 
@@ -101,8 +98,6 @@ def find_missing_issuer(pem: str) -> ChainFlaw | None:
     This flaw only deserves a warning. OpenSSL does load such a file, and clients accept the certificate if they trust
     the issuer as a root. This function cannot know which roots the clients trust.
     """
-    from cryptography import x509
-
     chain = x509.load_pem_x509_certificates(pem.encode())
     issuer = chain[0].issuer
     if any(certificate.subject == issuer for certificate in chain):
@@ -127,8 +122,6 @@ def _check_layout(pem: str) -> ChainFlaw | None:
 
 
 def _check_key_size(certificate: Certificate) -> ChainFlaw | None:
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
-
     key = certificate.public_key()
     minimum_bits = _MIN_ELLIPTIC_CURVE_BITS if isinstance(key, EllipticCurvePublicKey) else _MIN_KEY_BITS
     # Ed25519 and Ed448 keys have a fixed size, and no `key_size`.

@@ -6,8 +6,6 @@ text of the line. The code calls that "placing" the problem. Error messages quot
 may be a secret is masked first.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

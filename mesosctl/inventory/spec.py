@@ -7,8 +7,6 @@ Most keys correspond to a field of a class in `mesosctl.model`, and are declared
 a new key there. This module only declares the top-level keys that have no field in the class `DeclaredCluster`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

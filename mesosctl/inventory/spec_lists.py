@@ -5,8 +5,6 @@ converted to the cluster's hosts while the file is read. This module also finds 
 under any of their accepted spellings.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

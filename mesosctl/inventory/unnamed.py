@@ -9,8 +9,6 @@ The first command that changes the cluster writes the name into the inventory. I
 the inventory's path and masters still lead to the same cluster.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterable

@@ -1,11 +1,10 @@
 """Formats values and comments as YAML, for the commands that generate or edit an inventory file."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Mapping
 from typing import Any
+lazy import json
 
 _WIDTH = 100
 
@@ -43,6 +42,5 @@ def _format_string(text: str) -> str:
     address = re.fullmatch(r"[0-9]+(\.[0-9]+){3}(-[0-9.]+)?", text)
     if (word or address) and text.lower() not in ("true", "false", "yes", "no", "on", "off", "null", "y", "n", "~"):
         return text
-    import json
 
     return json.dumps(text, ensure_ascii=False)

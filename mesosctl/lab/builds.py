@@ -5,8 +5,6 @@ is everything that goes into an image. The recipe's hash is part of the image's 
 rebuild.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -16,7 +14,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from importlib import resources
 from pathlib import Path
-from types import MappingProxyType
 
 from mesosctl.errors import MesosctlError
 from mesosctl.lab.docker import DockerEngine, DockerError
@@ -69,7 +66,7 @@ def build_image(
 def run_step(
     command: list[str],
     *,
-    phases: Mapping[str, str] = MappingProxyType({}),
+    phases: Mapping[str, str] = frozendict(),
     progress: Progress = lambda text: None,
     environment: Mapping[str, str] | None = None,
     stdin: bytes = b"",

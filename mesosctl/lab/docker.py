@@ -5,8 +5,6 @@ engine" here, and stops it when the last lab is removed. That engine has its own
 `DockerEngine` runs the `docker` command against either engine.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import shutil

@@ -3,8 +3,6 @@
 `lifecycle.py` creates and finds labs. A "cut" is a firewall rule that blocks the traffic between two of the hosts.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -9,8 +9,6 @@ There are two host images for each Debian release, and one image for apps:
 Each tag contains the hash of all inputs (the "recipe"), so an image is rebuilt only when its recipe changes.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """Generates the inventory of a lab."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 

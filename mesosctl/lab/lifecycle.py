@@ -5,8 +5,6 @@ if a crash has left them half built. Nothing without the label is ever removed. 
 each step to the `progress` callback instead.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Mapping

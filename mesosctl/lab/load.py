@@ -4,8 +4,6 @@ A lab's hosts are containers on this machine, and each host runs its own Docker 
 registry, so their images have to be copied.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 

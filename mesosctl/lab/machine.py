@@ -4,8 +4,6 @@ Before the hosts are started, mesosctl must know which networks are already in u
 limits allow. It must also know which name servers and Linux capabilities the hosts can get.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket

@@ -5,13 +5,20 @@ list of a lab's hosts is not stored in a file. That list comes from the labels o
 correct even after a crash.
 """
 
-from __future__ import annotations
-
 import fcntl
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+lazy from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    NoEncryption,
+    PrivateFormat,
+    PublicFormat,
+    load_ssh_private_key,
+)
 
 from mesosctl.model.private_files import write_private
 from mesosctl.model.state import state_home
@@ -54,15 +61,6 @@ class LabState:
 
     def ensure_public_key(self) -> str:
         """Return the lab's public SSH key, and generate the key pair first if there is none."""
-        from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-        from cryptography.hazmat.primitives.serialization import (
-            Encoding,
-            NoEncryption,
-            PrivateFormat,
-            PublicFormat,
-            load_ssh_private_key,
-        )
-
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         if not self.key.exists():
             new_key = Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption())

@@ -5,8 +5,6 @@ that `mesosctl bootstrap` installs are deliberately left out, because such a lab
 find and install them.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass

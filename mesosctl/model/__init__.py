@@ -16,7 +16,7 @@ Modules such as `state.py`, `record.py` and `vault.py` describe what is stored o
 hosts. This package does not re-export the classes of those modules.
 """
 
-from mesosctl.model.cluster import MOVING, AnyCluster, Cluster, DeclaredCluster
+from mesosctl.model.cluster import MOVING, Cluster, DeclaredCluster
 from mesosctl.model.disks import Disk, DiskType
 from mesosctl.model.docker import DockerSettings, RegistryLogin
 from mesosctl.model.hardening import Hardening
@@ -38,7 +38,6 @@ __all__ = [
     "MOVING",
     "NODE_KEY",
     "SCRIPTS_SSH_CONFIG",
-    "AnyCluster",
     "Authentication",
     "Autopurge",
     "Cluster",

@@ -8,8 +8,6 @@ out from what the hosts report about their networks.
 Fields that hold a `ClusterAddress` are called `place` or `places`.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from mesosctl.support.frozen import frozen

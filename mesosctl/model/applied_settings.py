@@ -1,7 +1,5 @@
 """The settings that were last applied to a host, as the host stores them, and their difference from the inventory."""
 
-from __future__ import annotations
-
 from typing import Any, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """The inventory's section `backups`, which says how often the cluster must be backed up."""
 
-from __future__ import annotations
-
 from mesosctl.settings.cautions import Caution, is_raised, is_removed
 from mesosctl.settings.fields import setting
 from mesosctl.settings.flag_values import Duration, parse_duration_seconds

@@ -1,7 +1,5 @@
 """Decides for which host names Marathon presents the inventory's `browser_certificate`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 

@@ -4,8 +4,6 @@ If that happens on several hosts, for example because they were reinstalled toge
 operator then sees one message, with one command for all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from mesosctl.model.report import HostFailure, Report

@@ -4,11 +4,9 @@ A cluster is immutable, so such values never change. The cache also saves memory
 lists every host is in memory only once, however many hosts get that file.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
+from typing import Any, Concatenate, Protocol
 
 
 class HasCache(Protocol):
@@ -21,12 +19,7 @@ class HasCache(Protocol):
     def derived(self) -> dict[Any, Any]: ...
 
 
-Owner = TypeVar("Owner", bound=HasCache)
-Result = TypeVar("Result")
-Arguments = ParamSpec("Arguments")
-
-
-def once_per_cluster(
+def once_per_cluster[Owner: HasCache, **Arguments, Result](
     function: Callable[Concatenate[Owner, Arguments], Result],
 ) -> Callable[Concatenate[Owner, Arguments], Result]:
     """Cache the results of a function whose first argument is a cluster, for as long as that cluster exists.

@@ -1,7 +1,5 @@
 """The inventory's `disks`: additional disks on which an agent can keep persistent volumes."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import field
 from enum import StrEnum

@@ -5,8 +5,6 @@ Apache Mesos and its fork Clusterd, which come from OS packages or a tarball, or
 whether a cluster's Mesos has a feature, call `cluster.can(...)` with a `Capability`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import field

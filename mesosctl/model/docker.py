@@ -1,7 +1,5 @@
 """The inventory's section `docker`: the Docker engine of the agents, and the registries that it pulls images from."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from typing import Any

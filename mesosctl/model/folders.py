@@ -8,8 +8,6 @@ host's address as the inventory lists it (`host.entry`), together with the way i
 matches, the choice is only a guess until the hosts have reported the cluster's id (see `mesosctl.tasks.record.folder`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import count
 

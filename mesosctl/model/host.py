@@ -1,7 +1,5 @@
 """A host of the cluster, and the roles that it can have, such as master or agent."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from enum import StrEnum

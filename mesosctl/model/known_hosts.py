@@ -5,10 +5,11 @@ comma-separated list of names and patterns (with `*`, `?` and `!`), or a hashed 
 is not 22 is written `[name]:port`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+lazy import hmac
+lazy from base64 import b64decode
+lazy from fnmatch import fnmatchcase
 
 from mesosctl.support.frozen import frozen
 
@@ -107,8 +108,6 @@ class KnownHosts:
                 self._plain.setdefault(name, []).append(entry)
 
     def _add_hashed_entry(self, field: str, entry: HostKeyEntry) -> None:
-        from base64 import b64decode
-
         try:
             salt, digest = (b64decode(part) for part in field.removeprefix("|1|").split("|"))
         except ValueError:
@@ -135,14 +134,11 @@ def merge_lines(preferred: Sequence[str], others: Sequence[str]) -> list[str]:
 
 
 def _hash_name(salt: bytes, name: str) -> bytes:
-    import hmac
-
     return hmac.digest(salt, name.encode(), "sha1")
 
 
 def matches_patterns(name: str, patterns: Sequence[str]) -> bool:
     """Return whether a name matches a list of OpenSSH's patterns, which use `*`, `?`, and `!` to exclude."""
-    from fnmatch import fnmatchcase
 
     def match(pattern: str) -> bool:
         if "*" not in pattern and "?" not in pattern:

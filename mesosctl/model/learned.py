@@ -6,19 +6,18 @@ applied whenever the inventory is loaded. So commands that do not examine the ho
 the values too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any
+lazy import json
 
-from mesosctl.model import AnyCluster, DeclaredCluster, Host, Role
+from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.origins import Learned, LeftOut, Unsupported, ZooKeeperIds
 from mesosctl.model.state import ClusterState
 
 
-def apply_learned(cluster: AnyCluster, learned: Learned) -> AnyCluster:
+def apply_learned[AnyCluster: DeclaredCluster](cluster: AnyCluster, learned: Learned) -> AnyCluster:
     """Return the cluster with these learned values, which replace any values that were applied before.
 
     Each host gets its address, SSH port and ZooKeeper id, and loses the optional roles that it cannot run. A new
@@ -140,8 +139,6 @@ def read(state: ClusterState) -> Learned:
         text = state.learned.read_bytes()
     except OSError:
         return Learned()
-    # Imported here, because every command calls this function, and most clusters have no such file.
-    import json
 
     try:
         stored = json.loads(text)
@@ -152,7 +149,7 @@ def read(state: ClusterState) -> Learned:
             places=tuple(map(_parse_address, stored.get("places", ()))),
             ssh_ports=tuple((str(name), int(port)) for name, port in stored.get("ssh_ports", ())),
         )
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return Learned()
 
 
@@ -168,8 +165,6 @@ def _parse_address(stored: Mapping[str, Any]) -> ClusterAddress:
 
 def format_learned(learned: Learned) -> str:
     """Return the learned values as the JSON text that is stored in the state folder."""
-    import json
-
     ids = learned.zookeeper
     stored = {"zookeeper_ids": dict(ids.servers), "retired_ids": ids.retired, "unsupported": learned.unsupported}
     if learned.places:

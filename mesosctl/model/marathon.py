@@ -1,7 +1,5 @@
 """The inventory's section `marathon`, which configures Marathon on the hosts with that role."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from functools import partial

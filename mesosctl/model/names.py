@@ -1,7 +1,5 @@
 """The inventory's section `names`: DNS names and virtual IP addresses (VIPs) with which tasks find each other."""
 
-from __future__ import annotations
-
 from mesosctl.settings import formats as form
 from mesosctl.settings.cautions import Caution, is_changed, is_removed
 from mesosctl.settings.fields import setting

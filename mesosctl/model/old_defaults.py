@@ -7,8 +7,6 @@ A default that is replaced from now on needs a row here only if the new value wo
 cluster. Such a row has no edition.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any

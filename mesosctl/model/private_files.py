@@ -3,8 +3,6 @@
 Each file is replaced atomically, and only its owner can read it. A lock on the folder lets one process write at a time.
 """
 
-from __future__ import annotations
-
 import fcntl
 import itertools
 import os

@@ -3,8 +3,6 @@
 This module only declares the keys. The package `tasks/proxy/` uses their values to configure each tool on the hosts.
 """
 
-from __future__ import annotations
-
 from mesosctl.settings import formats as form
 from mesosctl.settings import proxy_syntax
 from mesosctl.settings.cautions import Caution, is_removed

@@ -5,8 +5,6 @@ they need the effect instead: "let the masters log in as root". A plan prints on
 resources share it.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import NamedTuple
 

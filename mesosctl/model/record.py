@@ -15,13 +15,13 @@ has a change that the other lacks. Only the operator can then say which copy is 
 A host's *route* is its address together with the way that SSH takes to the host, such as "10.0.0.1 via bastion".
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
+
+lazy import msgspec
 
 from mesosctl.model.host import SERVER_ROLES
 from mesosctl.model.origins import Learned
@@ -225,9 +225,6 @@ def _find_heads(ranked: Iterable[Record]) -> list[Record]:
 
 def format_record(record: Record) -> str:
     """Return the record as a single line of JSON."""
-    # Imported late, because `mesosctl validate` does not need it.
-    import msgspec
-
     fields = msgspec.to_builtins(record, order="deterministic")
     # A choice that has not been made is left out.
     for choice in ("has_operator_keys", "marathon_uses_gpus"):
@@ -247,11 +244,10 @@ def parse_record(text: str | bytes) -> Record | None:
     """
     if not text:
         return None
-    import msgspec
 
     try:
         return msgspec.json.decode(text, type=Record)
-    except (msgspec.MsgspecError, ValueError):
+    except msgspec.MsgspecError, ValueError:
         return None
 
 

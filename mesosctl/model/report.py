@@ -6,20 +6,16 @@ a `Result` for each resource.
 A `ReportListener` receives the same results while the run is in progress.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from mesosctl.model.purpose import Purpose
 from mesosctl.support.frozen import frozen
-
-if TYPE_CHECKING:
-    from mesosctl.model.applied_settings import SettingChange
+lazy from mesosctl.model.applied_settings import SettingChange
 
 
 class Status(StrEnum):
@@ -151,6 +147,10 @@ class HostReport:
         return sum(result.status is status for stage in self.stages for result in stage.results)
 
 
+# A class would load a lazy import that its fields name directly.
+type LazySettingChange = SettingChange
+
+
 @dataclass(slots=True, kw_only=True)
 class Report:
     """The results of a whole run, by host name."""
@@ -161,7 +161,7 @@ class Report:
     hosts: dict[str, HostReport] = field(default_factory=dict)
     seconds: float = 0.0
     interrupted: bool = False
-    changed_settings: Sequence[SettingChange] = ()
+    changed_settings: Sequence[LazySettingChange] = ()
     """The settings that the operation's plan has listed."""
 
     def count(self, status: Status) -> int:

@@ -5,8 +5,6 @@ taking all keys of each, so a secret stays readable even if one copy lacks its k
 creation, so sorting puts the oldest key first. Marathon encrypts with that first key.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

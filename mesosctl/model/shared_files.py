@@ -7,8 +7,6 @@ docs/reference/shared-files.md is generated from this table. A test checks that 
 either in the table or in one of the cluster's own folders, and that each key really stops the writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
 

@@ -4,8 +4,6 @@ A cluster has two kinds of SSH keys of its own. The control machine logs in to t
 masters have the *node key*, so that scripts such as mesos-start-cluster.sh can log in from a master to all hosts.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 `ssh.py` describes the keys, and `mesosctl.tasks.ssh.policy` decides what applies if `operator_key` is not set.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from mesosctl.settings.cautions import Caution, is_added

@@ -6,8 +6,6 @@ folders NAME+2, NAME+3 and so on. `mesosctl state export` and `state import` cop
 machine.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

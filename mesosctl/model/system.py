@@ -1,7 +1,5 @@
 """The inventory's settings for the hosts' operating system: the firewall, SELinux, Java, resource limits and clocks."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from mesosctl.settings import formats as form

@@ -3,8 +3,6 @@
 Only the agents of mesosctl's own implementation of Mesos enforce these limits.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from mesosctl.settings.cautions import Caution, is_added, is_lowered

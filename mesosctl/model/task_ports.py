@@ -1,7 +1,5 @@
 """The inventory's section `task_ports`, which says who may connect to the ports that agents offer to tasks."""
 
-from __future__ import annotations
-
 from mesosctl.settings import formats as form
 from mesosctl.settings.cautions import Caution, is_added, is_removed
 from mesosctl.settings.fields import setting

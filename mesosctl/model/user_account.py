@@ -1,7 +1,5 @@
 """Defines `UserAccount`: a Unix account as a host's user database describes it."""
 
-from __future__ import annotations
-
 from mesosctl.support.frozen import frozen
 
 

@@ -5,13 +5,12 @@ of different ages. Each change to a user increases that user's revision number. 
 without a password hash. So an old copy can neither drop a new user nor bring back a removed user.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Iterable
 from dataclasses import asdict, field
 from typing import Literal
+lazy import json
 
 from mesosctl.support.frozen import frozen
 
@@ -59,9 +58,6 @@ def merge_users(*copies: Iterable[UserRecord]) -> Users:
 
 def format_users(users: Users) -> str:
     """Return the users as a single line of JSON."""
-    # Imported late to save startup time in commands that need no JSON, such as `mesosctl validate`.
-    import json
-
     return json.dumps({"users": [asdict(user) for user in users]}) + "\n"
 
 
@@ -69,8 +65,6 @@ def format_users(users: Users) -> str:
 @functools.lru_cache(maxsize=16)
 def parse_users(text: str | bytes) -> Users:
     """Parse the JSON that `format_users` writes. Raise ValueError if the text is damaged or a user is invalid."""
-    import json
-
     try:
         users = tuple(
             UserRecord(

@@ -9,8 +9,6 @@ new generation.
 Servers get secrets that are valid in the whole cluster. A host with only an agent gets only secrets of its own.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import functools
@@ -18,6 +16,8 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import field
 from typing import NamedTuple
+lazy import hashlib
+lazy import hmac
 
 from mesosctl.support.frozen import frozen
 
@@ -79,12 +79,9 @@ def parse_authorities(pem: str) -> tuple[Authority, ...]:
 
     The text may lack its line breaks. If any certificate is not valid base64, the result is empty.
     """
-    # Imported late, because it loads OpenSSL, which `mesosctl validate` does not need.
-    import hashlib
-
     try:
         certificates = [base64.b64decode(text) for text in _CERTIFICATE.findall(pem)]
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return ()
 
     authorities: list[Authority] = []
@@ -334,13 +331,9 @@ class Vault:
 @functools.lru_cache(maxsize=8192)
 def fingerprint(certificate: str) -> str:
     """Return the SHA-256 fingerprint of a certificate that is given as PEM."""
-    import hashlib
-
     return hashlib.sha256(base64.b64decode("".join(_CERTIFICATE.findall(certificate)))).hexdigest()
 
 
 def _derive_secret(secret: str, purpose: str) -> str:
     """Derive a password or a seed from `secret` with HMAC-SHA256. Each `purpose` gives a different result."""
-    import hmac
-
     return base64.urlsafe_b64encode(hmac.digest(secret.encode(), purpose.encode(), "sha256")[:24]).decode()

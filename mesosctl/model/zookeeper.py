@@ -3,8 +3,6 @@
 This module only declares the keys. The package `tasks/zookeeper/` installs and configures the servers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from enum import IntEnum

@@ -7,12 +7,10 @@ operation reaches the cluster through a *context*, which also says which hosts a
 Most changes consist of steps. `StepsOperation` is a ready-made operation that makes a single run.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, fields, replace
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from mesosctl.engine.step import Step
 from mesosctl.facts.extras import Skippable, find_unused_facts
@@ -136,11 +134,7 @@ class Impact:
         return self.stages is None or stage in self.stages
 
 
-P = TypeVar("P", bound=Plan)
-R = TypeVar("R", bound=Outcome)
-
-
-class Operation(ABC, Generic[P, R]):
+class Operation[P: Plan, R: Outcome](ABC):
     """One command's change to a cluster. If it is interrupted at any point, running it again must finish the change.
 
     `P` is the type of the operation's plan, and `R` is the type of its outcome. The runner calls `preconditions`,
@@ -218,7 +212,7 @@ class Operation(ABC, Generic[P, R]):
         """Return the runs whose settings the hosts will have afterwards."""
         return plan.changes
 
-    def check(self, plan: P, context: ClusterReader) -> None:
+    def check(self, plan: P, context: ClusterReader) -> None:  # noqa: B027
         """Raise RefusedError for dangers that are specific to this operation.
 
         The runner itself runs the general safety checks for the plan's steps.
@@ -264,7 +258,7 @@ def plan_steps(context: ClusterReader, steps: Sequence[Step], question: str, *, 
     return Plan(question=question, changes=[PlannedRun(context, steps, revert)], steps=steps[::-1] if revert else steps)
 
 
-def add_dry_run(plan: P) -> P:
+def add_dry_run[P: Plan](plan: P) -> P:
     """Return the plan with a dry run of `changes[0]`.
 
     The dry run also sets the plan's field `pending`, which says whether there is anything to do.

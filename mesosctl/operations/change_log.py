@@ -1,7 +1,5 @@
 """The record of what an operation, which is one command's change to a cluster, has changed so far."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from mesosctl.model import Cluster

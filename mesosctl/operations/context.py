@@ -9,13 +9,11 @@ on a host, and the clients from `apis` have methods that write. A plan must use 
 also fill caches on the control machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import Self
 
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.lock import ClusterLock
@@ -43,23 +41,21 @@ from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.safety_checks import identity
 from mesosctl.transport import Transport
 from mesosctl.transport.pool import open_transport
-
-if TYPE_CHECKING:
-    from mesosctl.clients.apis import ClusterApis
-    from mesosctl.operations.bundles.offline import BundleSource
+lazy from mesosctl.clients import apis
+lazy from mesosctl.clients.apis import ClusterApis
+lazy from mesosctl.operations.bundles.offline import BundleSource
 
 CONTROL_MACHINE = "(control machine)"
 """The audit log lists each change under a host. This name is used for local changes, such as an edited inventory."""
 
-Reader = TypeVar("Reader", bound="ClusterReader")
-"""The type for a function that returns the same class that it is given: `ClusterReader` or `ClusterWriter`."""
-AnyRun = TypeVar("AnyRun", bound=Run)
+
+def open_apis_over_ssh(cluster: Cluster) -> apis.ClusterApis:
+    return apis.ClusterApis(cluster, via_ssh=True)
 
 
-def open_apis_over_ssh(cluster: Cluster) -> ClusterApis:
-    from mesosctl.clients.apis import ClusterApis
-
-    return ClusterApis(cluster, via_ssh=True)
+# A class would load a lazy import that its fields name directly.
+type LazyClusterApis = ClusterApis
+type LazyBundleSource = BundleSource
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,9 +93,9 @@ class ClusterReader:
     skipped_facts: frozenset[Skippable] = frozenset()
     """The groups of facts that the operation does not use."""
     connect: Callable[[Cluster], Transport] = open_transport
-    open_apis: Callable[[Cluster], ClusterApis] = open_apis_over_ssh
+    open_apis: Callable[[Cluster], LazyClusterApis] = open_apis_over_ssh
     survey: Survey = field(default_factory=Survey)
-    opened_bundles: dict[Path, BundleSource] = field(default_factory=dict)
+    opened_bundles: dict[Path, LazyBundleSource] = field(default_factory=dict)
     """The cache of offline bundles for the property `bundle`. All copies of this object share the cache."""
 
     # Copies for other hosts, or for another state of the cluster
@@ -178,8 +174,6 @@ class ClusterReader:
             return None
 
         if path not in self.opened_bundles:
-            from mesosctl.operations.bundles.offline import BundleSource
-
             self.opened_bundles[path] = BundleSource(path)
         return self.opened_bundles[path]
 
@@ -280,7 +274,7 @@ class ClusterReader:
             apis.close()
 
     @contextmanager
-    def _open_run(
+    def _open_run[AnyRun: Run](
         self,
         run_class: type[AnyRun],
         steps: Sequence[Step] = (),
@@ -309,7 +303,7 @@ class ClusterReader:
                     self.survey.note_disconnected_hosts(run.report)
                 self.survey.expire_after(run, could_write=could_write)
 
-    def _create_run(
+    def _create_run[AnyRun: Run](
         self,
         run_class: type[AnyRun],
         transport: Transport,

@@ -3,8 +3,6 @@
 Operations never print. They call these methods on `context.events`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 

@@ -6,11 +6,8 @@ This module selects the checks for the run's components. It gathers the facts th
 checks, and raises an error if they find problems.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from mesosctl.engine.claim_conflicts import add_occupants
 from mesosctl.engine.run import Run
@@ -26,9 +23,7 @@ from mesosctl.problems.refusals import refuse
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun
-
-if TYPE_CHECKING:
-    from mesosctl.operations.bundles.offline import BundleSource
+lazy from mesosctl.operations.bundles.offline import BundleSource
 
 
 @frozen(kw_only=True)

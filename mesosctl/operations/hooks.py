@@ -7,8 +7,6 @@ There are three hooks. The first changes the members of the ZooKeeper ensemble, 
 or off. The third changes Marathon's principal, which is the name under which Marathon logs in to Mesos.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

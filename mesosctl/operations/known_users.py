@@ -1,7 +1,5 @@
 """Asks the servers which users can log in to the cluster, for commands that do not otherwise contact the hosts."""
 
-from __future__ import annotations
-
 from mesosctl.model.users import Users
 from mesosctl.operations.context import ClusterReader
 from mesosctl.tasks.mesos import logins

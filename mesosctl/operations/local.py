@@ -5,18 +5,15 @@ needs no safety checks on the hosts. A plan's `pending` says whether there is an
 operator has to confirm, or "" if no confirmation is needed.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import Generic
 
-from mesosctl.operations.base import P, R
+from mesosctl.operations.base import Outcome, Plan
 from mesosctl.operations.runner import Performed
 
 
-class LocalOperation(ABC, Generic[P, R]):
+class LocalOperation[P: Plan, R: Outcome](ABC):
     """An operation that changes no host. `P` is the type of its plan, and `R` is the type of its outcome."""
 
     def scope(self, *, dry_run: bool) -> AbstractContextManager[None]:
@@ -31,7 +28,7 @@ class LocalOperation(ABC, Generic[P, R]):
     def apply(self, plan: P) -> R:
         """Carry out the plan. Raises MesosctlError."""
 
-    def leave_unchanged(self) -> None:
+    def leave_unchanged(self) -> None:  # noqa: B027
         """Called instead of `apply` if the plan has nothing to do. It is not called in a dry run."""
 
     def perform(

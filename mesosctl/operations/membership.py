@@ -8,8 +8,6 @@ it still matters, for example because it runs tasks. The other is to list one ma
 module examines the hosts' facts, and may contact unlisted members too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
@@ -27,6 +25,7 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.identity import own_addresses
 from mesosctl.tasks.record import members
 from mesosctl.tasks.safety_checks import machines, membership
+lazy from mesosctl.clients.master import find_agent_of_host
 
 
 def find_refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
@@ -193,8 +192,6 @@ def _find_agents_with_tasks(context: ClusterReader, unreachable_agents: Sequence
     """
     if not unreachable_agents:
         return
-    # Imported only when needed, because most operations call no API.
-    from mesosctl.clients.master import find_agent_of_host
 
     try:
         with context.apis() as apis:

@@ -4,8 +4,6 @@ Otherwise the older agents would lock out a new host, and a Marathon there would
 `tasks/firewall/members.py` computes the change on each host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -4,8 +4,6 @@ A precondition is a function that examines the hosts' facts, and raises Mesosctl
 the condition. Each public function here either is a precondition or builds one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

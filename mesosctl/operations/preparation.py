@@ -7,11 +7,8 @@ This module may generate keys and download software, so it is called only after 
 mesosctl's commands and its Ansible roles call it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.parts import key_files, secret_key_file
@@ -20,9 +17,8 @@ from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import shared_login
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
-
-if TYPE_CHECKING:
-    from mesosctl.distribution.packing import BackgroundPacking
+lazy from mesosctl.distribution import bundled, tarball
+lazy from mesosctl.distribution.packing import BackgroundPacking
 
 _CONFIGURING_COMPONENTS = frozenset({"zookeeper", "mesos", "marathon"})
 """The components that write certificates, passwords and ZooKeeper's address into their configuration."""
@@ -52,9 +48,6 @@ def prepare_cluster_for_run(
     writes_configuration = not _CONFIGURING_COMPONENTS.isdisjoint(components)
 
     if store and "zookeeper_package" in components:
-        # Imported only when needed, because it loads all the code for downloads.
-        from mesosctl.distribution import tarball
-
         tarball.ensure_pinned(cluster, survey.facts)  # Downloads ZooKeeper, if a host needs the tarball.
 
     hosts_get_secrets = writes_configuration and cluster.vault and survey.facts
@@ -83,8 +76,6 @@ def prepare_cluster_for_run(
 
 def _attach_runtime(survey: SurveyedRun, packing: BackgroundPacking | None, *, is_dry_run: bool) -> Cluster:
     """Return the cluster with mesosctl's own Mesos runtime, packed for each platform among the hosts."""
-    from mesosctl.distribution import bundled
-
     if packing:
         # A host without a runtime gets one, whichever build that is. So its checks and its plan need not wait.
         are_all_new = not any(facts.runtimes for facts in survey.facts.values())

@@ -4,11 +4,8 @@ A wrong password or address would cut every tool on the hosts off from the inter
 proxy certainly cannot work, or if a host would lose a package source.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
@@ -31,9 +28,6 @@ REFUSAL_IDS = {
     TrialResult.BLOCKED: BLOCKED,
 }
 """The results that always refuse a change of the proxy, each with the id that the operator can pass to `--accept`."""
-
-Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
-"""Something that a host has found: a test result, or a file that overrides mesosctl's proxy settings."""
 
 
 class LoginRefusal(Problem):
@@ -216,7 +210,9 @@ def _is_usable(context: ClusterReader, proxy: Proxy) -> bool:
     return any(not trial.result.is_failure for host_trials in trials.values() for trial in host_trials)
 
 
-def group_by_finding(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
+def group_by_finding[Finding: (ProxyTrial, ProxyOverride)](
+    by_host: Mapping[str, Sequence[Finding]],
+) -> Iterator[tuple[tuple[str, ...], Finding]]:
     """Yield each distinct finding once, together with the names of the hosts that reported the finding."""
     hosts: dict[Finding, list[str]] = {}
     for name, findings in by_host.items():

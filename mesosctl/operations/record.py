@@ -5,8 +5,6 @@ keys. Several operators may run mesosctl from their own machines, and the record
 have changed. `tasks/record` computes the record's content.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ Each host keeps its own copy, which is written only after a run has succeeded th
 a colleague's clone, and after `--limit`, a failure or Ctrl-C. The copy is only shown, and decides nothing.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Sequence
 

@@ -1,7 +1,5 @@
 """Numbers the stages of an operation for its progress display, with one count for all its runs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from mesosctl.engine.run import Run

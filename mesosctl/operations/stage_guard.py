@@ -1,7 +1,5 @@
 """The interface between the stages of a run and the check that they break nothing (`regressions/guard.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Protocol

@@ -5,11 +5,8 @@ checks, for the dry run, and to apply its plan. The runs share the survey until 
 holds the SSH connections of a run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
@@ -17,11 +14,13 @@ from mesosctl.model import Cluster
 from mesosctl.model.report import HostFailure, Report
 from mesosctl.operations.gate import SafetyCheckResult
 from mesosctl.transport import Transport
-
-if TYPE_CHECKING:
-    from mesosctl.distribution.packing import BackgroundPacking
+lazy from mesosctl.distribution.packing import BackgroundPacking
 
 _NO_ANSWER_CAUSES = ("unreachable", "refused", "timeout", "connection-lost")
+
+
+# A class would load a lazy import that its fields name directly.
+type LazyBackgroundPacking = BackgroundPacking
 
 
 @dataclass(slots=True)
@@ -44,7 +43,7 @@ class Survey:
     """Why each of the other hosts has not answered."""
     may_disable_overrides: set[str] = field(default_factory=set)
     """The hosts whose older proxy settings this operation disables, because the new proxy has passed its test there."""
-    packing: BackgroundPacking | None = None
+    packing: LazyBackgroundPacking | None = None
     """Packs the runtime for these hosts, if the operation has started that in the background."""
     _disconnected: dict[str, HostFailure] = field(default_factory=dict, init=False)
     """The hosts that have answered the survey, but not a later run."""

@@ -1,7 +1,5 @@
 """Lists what a plan changes about TLS and passwords that its diff does not show, because those files are secret."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.model import Role

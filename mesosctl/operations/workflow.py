@@ -4,13 +4,10 @@
 `Mode.write`, so a dry run computes the same resources and passes the same checks as a real run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from mesosctl import tasks
 from mesosctl.engine.drift_check import DriftCheck
@@ -33,9 +30,11 @@ from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.proxy.overrides.commands import allow_disabling
+lazy from mesosctl.distribution import tarball
+lazy from mesosctl.operations.bundles.offline import BundleSource
 
-if TYPE_CHECKING:
-    from mesosctl.operations.bundles.offline import BundleSource
+# A class would load a lazy import that its fields name directly.
+type LazyBundleSource = BundleSource
 
 
 @frozen(kw_only=True)
@@ -49,7 +48,7 @@ class Inputs:
     """
     accepted: Accepted
     """The failed safety checks that the operator has overridden with `--accept`."""
-    bundle: BundleSource | None
+    bundle: LazyBundleSource | None
     """The offline bundle to install from, if there is one."""
     defers_downloads: bool
     """Whether a dry run skips downloading tarballs, because the plan may never be applied.
@@ -287,6 +286,4 @@ def _fetch_tarballs(cluster: Cluster, bundle: BundleSource | None, *, download: 
         bundle.provide_tarballs(cluster)
 
     if download:
-        from mesosctl.distribution import tarball  # also imports everything that downloads
-
         tarball.ensure_declared(cluster)

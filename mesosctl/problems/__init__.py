@@ -4,8 +4,6 @@ The checks before an operation, `mesosctl status` and `mesosctl doctor` all repo
 of problems are declared in `ids/`, and looked up through `catalogue`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, replace
 

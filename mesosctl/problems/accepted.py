@@ -3,13 +3,13 @@
 When a safety check finds a problem, the check calls `Accepted.covers` to learn whether the operation may continue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import field, replace
 
 from mesosctl.problems import Problem
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.problems import catalogue
+lazy from mesosctl.problems.catalogue import accepts, resolve_alias
 
 
 @frozen()
@@ -68,13 +68,12 @@ class Accepted:
         """
         if not self.ids:
             return
-        from mesosctl.problems.catalogue import is_known, resolve_alias
 
         unacceptable_ids = {resolve_alias(refusal.id) for refusal in refusals if not refusal.may_be_accepted}
         for id in self.unmatched:
             if resolve_alias(id) in unacceptable_ids:
                 yield f"--accept {id} has no effect: this refusal cannot be overridden"
-            elif not is_known(id):
+            elif not catalogue.is_known(id):
                 yield f"--accept {id} has no effect: there is no such id"
 
     def _exceeds_announced(self, problem: Problem) -> bool:
@@ -88,7 +87,4 @@ class Accepted:
 
 
 def _matches(id: str, problem: Problem) -> bool:
-    # Imported here, because most runs accept nothing, and start faster without the catalogue.
-    from mesosctl.problems.catalogue import accepts
-
     return accepts(id, problem)

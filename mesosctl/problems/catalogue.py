@@ -4,8 +4,6 @@ Every problem that mesosctl reports has a stable id, such as `agent-removed`. Th
 subject, which declares ids with their meaning and advice. This module collects those declarations.
 """
 
-from __future__ import annotations
-
 from mesosctl.problems import Problem
 from mesosctl.problems.ids import (
     Declaration,

@@ -3,8 +3,6 @@
 The commands use different field names for the same data. The names must stay, because users' programs rely on them.
 """
 
-from __future__ import annotations
-
 from mesosctl.problems import Problem
 
 

@@ -1,7 +1,5 @@
 """Turns the problems that the safety checks have found into the error that stops an operation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from mesosctl.errors import RefusedError

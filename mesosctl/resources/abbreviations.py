@@ -4,8 +4,6 @@ Some texts list all hosts, such as the block in /etc/hosts. If each host were se
 grow with the square of the cluster's size. On the host, `is_same_text` (blocks.sh) accepts a text or its abbreviation.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 

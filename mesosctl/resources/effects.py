@@ -6,8 +6,6 @@ The program prints a message for each resource, such as a file or a service, tha
 Plans and logs are worded from the effects.
 """
 
-from __future__ import annotations
-
 from mesosctl.model.report import HostEffect, Verb
 from mesosctl.resources.types import (
     Account,

@@ -2,8 +2,6 @@
 files.
 """
 
-from __future__ import annotations
-
 from mesosctl.resources.types import Command, File
 from mesosctl.support.frozen import frozen
 

@@ -5,8 +5,6 @@ They mean the same as `Block`, `File` and `FileReverted`, but the host reads and
 for the account, and so is a missing home. These resources ignore the fields `owner`, `group` and `notify`.
 """
 
-from __future__ import annotations
-
 from mesosctl.model.user_account import UserAccount
 from mesosctl.resources.types import Block, File, FileReverted
 from mesosctl.support.frozen import frozen

@@ -3,8 +3,6 @@
 The functions that check a host are in this package's `.sh` files, and those that change it are in `changes/`.
 """
 
-from __future__ import annotations
-
 import functools
 import importlib.resources
 from collections.abc import Iterable

@@ -15,8 +15,6 @@ cut off. To start few processes, the program checks all files and directories wi
 all packages with one query.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import importlib.resources

@@ -1,7 +1,5 @@
 """Gives resources a `Purpose`, and finds the purposes that a list of resources takes away from a host."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable
 from dataclasses import replace

@@ -38,8 +38,6 @@ The remaining lines are about the whole program. A program locks its host before
 | `end`                   | The program has run to its end. Without this line or a failure, its output was cut off.   |
 """
 
-from __future__ import annotations
-
 import base64
 import difflib
 import functools

@@ -4,8 +4,6 @@ Only a word in the place of a command is a call. Arguments, quoted text, comment
 from any `$(…)` that the shell expands in them. Code in backticks, or in a text for `eval`, is not examined.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from typing import NamedTuple

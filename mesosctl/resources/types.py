@@ -5,8 +5,6 @@ data, and `mesosctl.resources.program` compiles a list of them into a POSIX sh p
 reverted. A revert restores the original content, and removes what was created.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import field
 from enum import StrEnum

@@ -7,19 +7,20 @@ The functions here leave `HostCertificate.keystore` empty. For a host with Marat
 result of `create_keystore`.
 """
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import secrets
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING
+
+lazy from cryptography import x509
+lazy from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives import hashes, serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec
+lazy from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
+lazy from cryptography.hazmat.primitives.serialization import pkcs12
+lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from mesosctl.model.vault import HostCertificate, Identity
-
-if TYPE_CHECKING:
-    from cryptography import x509
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 
 CA_LIFETIME = timedelta(days=20 * 365)
 HOST_CERTIFICATE_LIFETIME = timedelta(days=800)
@@ -30,8 +31,6 @@ CLOCK_SKEW_ALLOWANCE = timedelta(days=1)
 
 def create_ca(cluster: str, now: datetime) -> Identity:
     """Create a self-signed CA for the cluster with this name."""
-    from cryptography import x509
-
     key = _generate_key()
     # The name must be unique. If two CAs have the same name, ZooKeeper trusts only one of them.
     name = _make_x509_name(f"mesosctl {cluster} {now:%Y-%m-%d %H:%M} {secrets.token_hex(4)}")
@@ -65,9 +64,6 @@ def issue_certificate(
     The first name becomes the subject. The certificate is always valid for a TLS server. With `as_client`, it is also
     valid for a TLS client, which ZooKeeper servers need in order to connect to each other.
     """
-    from cryptography import x509
-    from cryptography.x509.oid import ExtendedKeyUsageOID
-
     ca_certificate = x509.load_pem_x509_certificate(ca.certificate.encode())
     key = _generate_key()
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if as_client else [])]
@@ -91,9 +87,6 @@ def adopt_certificate(identity: Identity, authorities: str) -> HostCertificate |
 
     Returns None unless the certificate matches the key and was issued by one of the CAs in the PEM text `authorities`.
     """
-    from cryptography import x509
-    from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
-
     try:
         certificate = x509.load_pem_x509_certificate(identity.certificate.encode())
         issuers = {issuer.subject: issuer for issuer in x509.load_pem_x509_certificates(authorities.encode())}
@@ -101,7 +94,7 @@ def adopt_certificate(identity: Identity, authorities: str) -> HostCertificate |
             return None
         certificate.verify_directly_issued_by(issuers[certificate.issuer])
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.ExtensionNotFound):
+    except ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.ExtensionNotFound:
         return None
 
     return HostCertificate(
@@ -114,8 +107,6 @@ def adopt_certificate(identity: Identity, authorities: str) -> HostCertificate |
 
 def read_chain(pem: str) -> list[x509.Certificate]:
     """Return the certificates in a PEM text, or none if it cannot be read."""
-    from cryptography import x509
-
     try:
         return x509.load_pem_x509_certificates(pem.encode())
     except ValueError:
@@ -133,12 +124,10 @@ def find_top_issuer(chain: list[x509.Certificate]) -> x509.Name:
 
 def read_dns_names(chain: str) -> list[str]:
     """Return the DNS names of the first certificate in a PEM text, or none if it cannot be read."""
-    from cryptography import x509
-
     try:
         extensions = x509.load_pem_x509_certificate(chain.encode()).extensions
         return extensions.get_extension_for_class(x509.SubjectAlternativeName).value.get_values_for_type(x509.DNSName)
-    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+    except ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.UnsupportedGeneralNameType:
         return []
 
 
@@ -154,9 +143,6 @@ def are_same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool
 
 def identifies_clients(certificate: str) -> bool:
     """Return whether a certificate is valid for a TLS client, because `issue_certificate` made it with `as_client`."""
-    from cryptography import x509
-    from cryptography.x509.oid import ExtendedKeyUsageOID
-
     extensions = x509.load_pem_x509_certificate(certificate.encode()).extensions
     return ExtendedKeyUsageOID.CLIENT_AUTH in extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
 
@@ -166,10 +152,6 @@ def create_keystore(identity: Identity, authorities: str, password: str) -> str:
 
     `authorities` has the certificates of those CAs, as PEM.
     """
-    from cryptography import x509
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.serialization import pkcs12
-
     data = pkcs12.serialize_key_and_certificates(
         b"marathon",
         _load_private_key(identity),
@@ -182,9 +164,6 @@ def create_keystore(identity: Identity, authorities: str, password: str) -> str:
 
 def is_keystore_of(stored_keystore: str, identity: Identity, authorities: str, password: str) -> bool:
     """Return whether the base64 `stored_keystore` has the content that `create_keystore` would put into it."""
-    from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import pkcs12
-
     try:
         key, certificate, trusted = pkcs12.load_key_and_certificates(
             base64.b64decode(stored_keystore), password.encode()
@@ -197,15 +176,10 @@ def is_keystore_of(stored_keystore: str, identity: Identity, authorities: str, p
 
 
 def _generate_key() -> EllipticCurvePrivateKey:
-    from cryptography.hazmat.primitives.asymmetric import ec
-
     return ec.generate_private_key(ec.SECP256R1())
 
 
 def _load_private_key(identity: Identity) -> EllipticCurvePrivateKey:
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
-
     key = serialization.load_pem_private_key(identity.key.encode(), None)
     if not isinstance(key, EllipticCurvePrivateKey):
         raise ValueError("not an elliptic-curve key")
@@ -214,16 +188,11 @@ def _load_private_key(identity: Identity) -> EllipticCurvePrivateKey:
 
 def _make_x509_name(text: str) -> x509.Name:
     """Return an X.509 name whose common name is the last 64 characters of `text`. X.509 allows no more than 64."""
-    from cryptography import x509
-    from cryptography.x509.oid import NameOID
-
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, text[-64:])])
 
 
 def _make_alternative_name(name: str) -> x509.GeneralName:
     """Return the subjectAltName entry for an IP address or a DNS name."""
-    from cryptography import x509
-
     try:
         return x509.IPAddress(ipaddress.ip_address(name))
     except ValueError:
@@ -234,8 +203,6 @@ def _start_certificate(
     subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, lifetime: timedelta
 ) -> x509.CertificateBuilder:
     """Return a builder with the fields that all our certificates have. The caller adds the extensions."""
-    from cryptography import x509
-
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
@@ -251,8 +218,6 @@ def _sign_certificate(
     builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, signing_key: EllipticCurvePrivateKey
 ) -> Identity:
     """Sign the certificate with `signing_key`. Return the certificate and its subject's private `key`, as PEM."""
-    from cryptography.hazmat.primitives import hashes, serialization
-
     key_pem = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )

@@ -1,7 +1,5 @@
 """Tests a certificate as its clients will, with a TLS handshake in memory. OpenSSL makes all decisions."""
 
-from __future__ import annotations
-
 import functools
 import ssl
 from contextlib import suppress
@@ -22,7 +20,7 @@ def find_rejection(chain: str, key: str, *, name: str, trusted: str) -> str:
         private_key = load_pem_private_key(key.encode(), None, unsafe_skip_rsa_key_validation=True)
     except TypeError:
         return "its key has a passphrase"
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return "its key cannot be read"
 
     try:

@@ -4,8 +4,6 @@ The vault can be out of date, because another operator may have issued or renewe
 machine. So a valid certificate that is found on a host takes precedence over the vault.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

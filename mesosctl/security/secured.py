@@ -5,12 +5,9 @@ over the generated settings. For example, the user can add credentials and acces
 credentials, or override a flag.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
-from types import MappingProxyType
 
-from mesosctl.model import AnyCluster, Authentication, Credentials, MarathonSettings, Role, Secret, Tls
+from mesosctl.model import Authentication, Credentials, DeclaredCluster, MarathonSettings, Role, Secret, Tls
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import AGENT, MARATHON, OPERATOR, Vault
 
@@ -18,7 +15,7 @@ ZOOKEEPER_USER = "mesos"
 MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
-def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
+def apply_vault[AnyCluster: DeclaredCluster](cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """Return the cluster with the TLS and authentication settings that follow from the vault's secrets.
 
     If this function has been applied to the cluster before, the settings from the earlier vault are replaced.
@@ -35,12 +32,10 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
         name: Secret(vault_reference, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)
     }
     # With `operators="all"`, people and their tools must authenticate for every request, even a read-only request.
-    declared_authentication = cluster.mesos.authentication or Authentication(
-        credentials=MappingProxyType({}), operators="all"
-    )
+    declared_authentication = cluster.mesos.authentication or Authentication(credentials=frozendict(), operators="all")
     authentication = replace(
         declared_authentication,
-        credentials=MappingProxyType({**generated_credentials, **declared_authentication.credentials}),
+        credentials=frozendict({**generated_credentials, **declared_authentication.credentials}),
         agents=declared_authentication.agents or AGENT,
         marathon=declared_authentication.marathon or MARATHON,
     )
@@ -76,11 +71,11 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     )
 
 
-def _make_vault_reference(cluster: AnyCluster) -> str:
+def _make_vault_reference[AnyCluster: DeclaredCluster](cluster: AnyCluster) -> str:
     return f"file:{ClusterState(cluster.state_dir).secrets}"
 
 
-def remove_vault_settings(cluster: AnyCluster) -> AnyCluster:
+def remove_vault_settings[AnyCluster: DeclaredCluster](cluster: AnyCluster) -> AnyCluster:
     """Return the cluster without the credentials, certificates and flags that an earlier `apply_vault` has added.
 
     If these settings stayed, they would be mistaken for the user's own settings, and would take precedence over the new
@@ -105,13 +100,13 @@ def remove_vault_settings(cluster: AnyCluster) -> AnyCluster:
         hosts=tuple(replace(host, certificate="", key=None) for host in cluster.hosts),
         mesos=replace(cluster.mesos, authentication=replace(authentication, credentials=credentials), tls=None),
         zookeeper=zookeeper,
-        marathon=replace(cluster.marathon, flags=MappingProxyType(flags)),
+        marathon=replace(cluster.marathon, flags=frozendict(flags)),
     )
 
 
 def _secure_marathon(marathon: MarathonSettings, vault: Vault) -> MarathonSettings:
     """Return Marathon's settings with the flags for HTTPS and authentication. The inventory's own flags win."""
-    return replace(marathon, flags=MappingProxyType({**_make_marathon_flags(marathon, vault), **marathon.flags}))
+    return replace(marathon, flags=frozendict({**_make_marathon_flags(marathon, vault), **marathon.flags}))
 
 
 def _make_marathon_flags(marathon: MarathonSettings, vault: Vault) -> dict[str, str]:

@@ -4,8 +4,6 @@ The file is in the cluster's state directory, on the machine where mesosctl runs
 `model/users.py` defines the format.
 """
 
-from __future__ import annotations
-
 from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster
 from mesosctl.model.private_files import lock_state_folder, write_private

@@ -7,8 +7,6 @@ rotation has three steps: add a new generation, move the new generation to the f
 hosts are updated after each step, so that any two programs can always authenticate each other.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Iterable, Iterator, Mapping

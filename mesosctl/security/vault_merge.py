@@ -7,8 +7,6 @@ steps, and each may have certificates or CA keys that the other lacks.
 text, so two copies with the same text are at the same step.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from enum import IntEnum
 

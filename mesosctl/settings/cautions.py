@@ -4,8 +4,6 @@ A key has a caution if its change deletes data, opens access, takes an address f
 a task's limit. Whether a caution applies depends only on the old and the new value, as JSON. None means unset.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

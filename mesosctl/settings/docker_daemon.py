@@ -3,8 +3,6 @@
 Any other key is passed on as it is, because new versions of Docker add keys.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from mesosctl.settings import nodes

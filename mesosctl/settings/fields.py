@@ -14,21 +14,16 @@ checkers see that the constructor needs the argument:
         username: str = field(metadata=inventory_key(Text("a user name"), "User name.", example="deploy"))
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
-from typing import Any, TypedDict, TypeVar, Unpack, cast
+from typing import Any, TypedDict, Unpack, cast
 
 from mesosctl.settings.cautions import Caution
 from mesosctl.settings.kinds import Kind
 
-Value = TypeVar("Value")
-
 REQUIRED: Any = dataclasses.MISSING
 """The default of a key that must be given."""
-EMPTY_MAPPING: Mapping[str, Any] = MappingProxyType({})
+EMPTY_MAPPING: Mapping[str, Any] = frozendict()
 """The default of a key whose value is a mapping."""
 
 _METADATA_NAME = "inventory_key"
@@ -55,7 +50,7 @@ class KeyOptions(TypedDict, total=False):
     """
 
 
-def setting(default: Value, kind: Kind, doc: str, **options: Unpack[KeyOptions]) -> Value:
+def setting[Value](default: Value, kind: Kind, doc: str, **options: Unpack[KeyOptions]) -> Value:
     """Return a dataclass field that is also a key of the inventory.
 
     `kind` reads and checks the value. `doc` describes the key to operators, in the reference page and in their text

@@ -12,8 +12,6 @@ mesosctl also has its own implementations of the master, the agent and Marathon.
 Marathon, and finds the flags that these three programs do not implement.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from functools import cache

@@ -11,8 +11,6 @@ only mesosctl's own master and agent have. The names come from `mesos-master-fla
 `flag_values.py`. The flags' values are validated in `flag_values.py`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

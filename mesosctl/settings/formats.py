@@ -5,14 +5,17 @@ Each `parse_…` function returns the value, normalised if there is more than on
 Most classes here are kinds, and so are the constants at the end of the module.
 """
 
-from __future__ import annotations
-
 import binascii
 import os
 import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
+lazy import ipaddress
+lazy import json
+lazy import shlex
+lazy import ssl
+lazy from urllib.parse import unquote
 
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Integer, Kind, MapOf, ScalarKind, Text, Wrong, describe_node
@@ -21,6 +24,7 @@ from mesosctl.settings.references import register_file
 from mesosctl.settings.resource_names import find_intended_resource
 from mesosctl.settings.values import ProxyUrl
 from mesosctl.support.text import NotUtf8Error, read_text
+lazy from mesosctl.shared import client_tls
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
 _HOSTNAME = rf"{_LABEL}(?:\.{_LABEL})*"
@@ -44,8 +48,6 @@ def _check_hostname(text: str) -> str:
 
 def parse_ip_address(text: str) -> str:
     """Parse an IPv4 or IPv6 address. An IPv6 address is returned in its short form."""
-    import ipaddress
-
     try:
         return str(ipaddress.ip_address(text))
     except ValueError:
@@ -56,8 +58,6 @@ def parse_address(text: str) -> str:
     """Parse a host name or an IP address. An IPv6 address is returned in its short form, without brackets."""
     bare = text[1:-1] if text.startswith("[") and text.endswith("]") else text
     if ":" in bare or re.fullmatch(r"[0-9.]+", bare):
-        import ipaddress
-
         try:
             return str(ipaddress.ip_address(bare))
         except ValueError:
@@ -103,8 +103,6 @@ def parse_domain(text: str) -> str:
 
 def parse_host_network(text: str) -> str:
     """Parse an IPv4 network with a prefix of /12 to /24. Loopback, multicast and unspecified networks are refused."""
-    import ipaddress
-
     try:
         network = ipaddress.IPv4Network(text)
     except ValueError:
@@ -118,8 +116,6 @@ def parse_host_network(text: str) -> str:
 
 def parse_network(text: str) -> str:
     """Parse a network such as 10.0.0.0/8."""
-    import ipaddress
-
     try:
         return str(ipaddress.ip_network(text))
     except ValueError:
@@ -157,7 +153,7 @@ def parse_host_key(text: str) -> str:
 
     try:
         blob = binascii.a2b_base64(encoded.encode(), strict_mode=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise Wrong("the key is incomplete: its base64 text ends early or has invalid characters") from None
 
     # The decoded key consists of the length of the type's name (4 bytes), the type's name, and at least 32 more bytes.
@@ -289,7 +285,6 @@ def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
     """Return the decoded user name and password in a URL's `user[:password]`, with None for a missing part."""
     if text is None:
         return None, None
-    from urllib.parse import unquote
 
     username, colon, password = text.partition(":")
     if not username:
@@ -358,8 +353,6 @@ class FileContent(_File):
         except (ValueError, Wrong) as error:
             # If the file should contain PEM certificates, the user may have supplied the binary DER format by mistake.
             if "PEM" in self.expected and _is_der(file):
-                import shlex
-
                 command = f"openssl x509 -inform der -in {shlex.quote(str(file))} -out certificate.pem"
                 return reader.error(mark, f"{file} is in DER format; convert it to PEM: {command}")
             if isinstance(error, NotUtf8Error):
@@ -377,8 +370,6 @@ def _is_der(file: Path) -> bool:
 
 
 def _check_json_object(content: str) -> None:
-    import json
-
     if not isinstance(json.loads(content), dict):
         raise Wrong
 
@@ -394,10 +385,6 @@ def extract_certificates(content: str) -> str:
 
     Raises `Wrong` if there is no certificate, or if one is invalid.
     """
-    import ssl
-
-    from mesosctl.shared import client_tls
-
     blocks = re.findall(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", content, re.DOTALL)
     if not blocks:
         raise Wrong
@@ -406,7 +393,7 @@ def extract_certificates(content: str) -> str:
     pems = "".join(dict.fromkeys(ssl.DER_cert_to_PEM_cert(ssl.PEM_cert_to_DER_cert(block)) for block in blocks))
     try:
         client_tls.create_context(ca_pem=pems)
-    except (ssl.SSLError, ValueError):
+    except ssl.SSLError, ValueError:
         raise Wrong from None
     return pems
 

@@ -1,7 +1,5 @@
 """Hides whatever may be a secret in the value of a setting, so that the value can be shown and stored."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -7,8 +7,6 @@ zk:// URL at its commas: `zk://HOST:2181` or `HOST:2181/mesos`.
 A range such as `10.0.0.21-40` stands for several hosts, and `host_range.py` expands it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple

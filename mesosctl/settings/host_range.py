@@ -5,8 +5,6 @@ it contains a range: `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`
 range may also have a user and a port, as in `root@10.0.0.21-40:2222`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from ipaddress import IPv4Address

@@ -1,7 +1,5 @@
 """The kinds of values that mesosctl passes on to another program as JSON. Each of them also accepts `null`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

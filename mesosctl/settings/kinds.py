@@ -9,11 +9,8 @@ The YAML parser leaves every scalar as text, and only the kind interprets that t
 false, `1:30` to 90, `010` to 8) never apply.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
-from types import MappingProxyType
 from typing import Any
 
 from mesosctl.settings import nodes
@@ -196,7 +193,7 @@ class Choice(ScalarKind):
     them.
     """
 
-    def __init__(self, words: Mapping[str, Any], synonyms: Mapping[str, str] = MappingProxyType({})) -> None:
+    def __init__(self, words: Mapping[str, Any], synonyms: Mapping[str, str] = frozendict()) -> None:
         self.words = words
         self.synonyms = synonyms
         self.note = ", ".join(words)
@@ -309,7 +306,7 @@ class MapOf(Kind):
         only one message.
         """
         if isinstance(node, nodes.Scalar) and node.null:
-            return MappingProxyType({})
+            return frozendict()
         if not isinstance(node, nodes.Mapping):
             return reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
 
@@ -331,7 +328,7 @@ class MapOf(Kind):
                 reader.invalidate((*path, ANY))
             else:
                 values[name] = parsed
-        return MappingProxyType(values)
+        return frozendict(values)
 
     def schema(self) -> dict[str, Any]:
         return {

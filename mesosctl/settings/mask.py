@@ -7,8 +7,6 @@ bodies of private keys (`hide_keys`).
 Much of the text is unified diffs. Each line of a diff begins with a *sign*: `+`, `-` or a space.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import html

@@ -4,8 +4,6 @@ Each node's `mark` is the position where the node begins, so that an error messa
 kept as text. They are interpreted later, according to the declared type of their key (see `kinds.py`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field

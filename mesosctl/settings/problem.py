@@ -4,11 +4,11 @@ An `InventoryProblem` is printed like a compiler's message, with the line of the
 `InvalidInventory` is the exception that carries all problems of a file.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path
+lazy import difflib
+lazy import unicodedata
 
 from mesosctl.errors import InventoryError, Severity
 from mesosctl.support.frozen import frozen
@@ -86,7 +86,6 @@ class InvalidInventory(InventoryError):
 
 def find_closest_match(word: str, choices: Iterable[str], *, min_similarity: float = 0.7) -> str:
     """Return the choice that a mistyped word most resembles, or "" if none is close. Ignores case and punctuation."""
-    import difflib
 
     def normalize(text: str) -> str:
         return re.sub(r"[^a-z0-9]", "", text.lower())
@@ -110,7 +109,6 @@ def _make_padding(character: str) -> str:
     """Return white space that is as wide on a terminal as the character."""
     if character == "\t" or character.isascii():
         return "\t" if character == "\t" else " "
-    import unicodedata
 
     if unicodedata.combining(character):
         return ""

@@ -5,8 +5,6 @@ value of http_proxy is a single URL, which may contain credentials. The value of
 domains and networks. This module converts both into the separate keys that `mesosctl.model.proxy` declares.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import Any

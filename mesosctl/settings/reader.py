@@ -7,8 +7,6 @@ The reader also remembers which values were invalid. It drops later problems abo
 reported once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final

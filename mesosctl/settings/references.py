@@ -7,8 +7,6 @@ references. Its error messages never contain a secret's value. But they quote th
 Not every command needs every secret, so the subclasses of `SecretKind` differ in when a missing value is an error.
 """
 
-from __future__ import annotations
-
 import codecs
 import os
 import re

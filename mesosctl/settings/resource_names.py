@@ -1,7 +1,5 @@
 """Recognizes a name of an agent's resource that is probably a misspelling of a standard one, such as `cpu`."""
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.settings.problem import find_closest_match

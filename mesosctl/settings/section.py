@@ -3,10 +3,10 @@
 The keys of a section are declared on the fields of its dataclass (see `mesosctl.settings.fields`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
+
+lazy import yaml
 
 from mesosctl.settings import nodes
 from mesosctl.settings.fields import Key, collect_keys
@@ -248,9 +248,6 @@ class Variants(Kind):
 
 def _describe_default_and_example(key: Key) -> dict[str, Any]:
     """Return the entries `default` and `examples` of a key's JSON Schema."""
-    # Imported here, because commands that read no inventory import this module too, and need not load yaml.
-    import yaml
-
     entries: dict[str, Any] = {}
     if key.default is None or isinstance(key.default, (str, int, float)):
         entries["default"] = key.default

@@ -1,7 +1,5 @@
 """The types of two values in an inventory for which Python has no suitable type: secrets and proxy URLs."""
 
-from __future__ import annotations
-
 from dataclasses import field
 
 from mesosctl.errors import InventoryError

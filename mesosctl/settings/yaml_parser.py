@@ -8,8 +8,6 @@ their key.
 These are the rules for an inventory. Files with definitions of apps are read by a subclass of `TreeBuilder`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field

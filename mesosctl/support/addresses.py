@@ -1,7 +1,5 @@
 """Classifies host names and IP addresses by their text alone, without any DNS lookup."""
 
-from __future__ import annotations
-
 import functools
 import ipaddress
 

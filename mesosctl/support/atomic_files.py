@@ -4,8 +4,6 @@ The new content is written to a hidden temporary file in the same folder, and th
 raise OSError if writing or renaming fails.
 """
 
-from __future__ import annotations
-
 import fcntl
 import glob
 import os

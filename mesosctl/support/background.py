@@ -1,16 +1,11 @@
 """Runs a function in another thread, so that its waiting for the network overlaps with other work."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
-
-Result = TypeVar("Result")
 
 
-def run_in_background(work: Callable[[], Result]) -> Future[Result]:
+def run_in_background[Result](work: Callable[[], Result]) -> Future[Result]:
     """Call `work` in a new thread, and return a future for its result or its exception.
 
     Unlike the threads of a `ThreadPoolExecutor`, this thread does not keep the process from exiting after Ctrl-C.

@@ -1,7 +1,5 @@
 """Tells a timeout that a user has chosen from the default, also where the number has been passed on."""
 
-from __future__ import annotations
-
 
 class DefaultTimeout(float):
     """Seconds to wait that no user has chosen. Such a wait goes on while a download makes progress."""

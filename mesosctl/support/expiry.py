@@ -4,8 +4,6 @@ This module is deliberately not in the package `mesosctl.model`. Every HTTP clie
 that large package would slow down commands that do not need it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 

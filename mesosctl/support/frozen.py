@@ -17,18 +17,14 @@ To repeat the measurement, let `frozen` return the standard decorator in a copy 
 tenth of that CPU time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import MISSING, Field, FrozenInstanceError, dataclass, field, fields
 from operator import attrgetter
-from typing import Any, TypeVar, dataclass_transform
-
-Kind = TypeVar("Kind")
+from typing import Any, dataclass_transform
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
-def frozen(*, kw_only: bool = False) -> Callable[[type[Kind]], type[Kind]]:
+def frozen[Kind](*, kw_only: bool = False) -> Callable[[type[Kind]], type[Kind]]:
     """Return a decorator that turns a class into a frozen dataclass with slots.
 
     Subclasses need this decorator too. `InitVar` is not supported.

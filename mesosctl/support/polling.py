@@ -3,19 +3,15 @@
 A refused SSH login ends the waiting at once, even if its kind of error is ignored.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from mesosctl.support.refused_logins import raise_if_refused, suppress_unless_refused
 
-Result = TypeVar("Result")
 Errors = tuple[type[Exception], ...]
 
 
-def wait_until(
+def wait_until[Result](
     condition: Callable[[], Result], *, timeout: float, interval: float, ignoring: Errors = ()
 ) -> Result | None:
     """Call `condition` every `interval` seconds, and return its first true result, or None after `timeout` seconds.
@@ -33,7 +29,7 @@ def wait_until(
         time.sleep(interval)
 
 
-def retry(request: Callable[[], Result], *, on: Errors, timeout: float, interval: float) -> Result:
+def retry[Result](request: Callable[[], Result], *, on: Errors, timeout: float, interval: float) -> Result:
     """Call `request` until it raises none of the errors in `on`, and return its result.
 
     After `timeout` seconds, the last such error is raised.

@@ -5,8 +5,6 @@ password is wrong, and such a refusal says nothing about the cluster or its apps
 error for "no answer", lets a refusal pass. The helpers in `polling.py` do that by themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

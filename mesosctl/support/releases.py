@@ -1,7 +1,5 @@
 """The oldest release of mesosctl that a running cluster may have, and the comparison of a version with it."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

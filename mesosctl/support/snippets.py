@@ -4,9 +4,9 @@ A snippet is recognized by its indentation. It is never wrapped, because a line 
 also left out of JSON output, because it may quote the user's files, and those may contain secrets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
+
+lazy import yaml
 
 _INDENT = " " * 8
 
@@ -26,9 +26,6 @@ def remove_snippets(text: str) -> str:
 
 def format_yaml_lines(fields: Mapping[str, object]) -> list[str]:
     """Return these fields of a definition as lines of YAML. A nested list or mapping of plain values takes one line."""
-    # Imported here because it is slow to load, and most commands print no snippet.
-    import yaml
-
     lines: list[str] = []
     for name, value in fields.items():
         # With None, PyYAML puts a mapping of plain values on one line. That must not happen to the top level.

@@ -4,10 +4,9 @@ Users follow a suggestion without much thought. A name that merely looks similar
 them change something that they did not mean.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
+lazy import difflib
 
 
 def find_near_names(typed: str, names: Iterable[str], *, cutoff: float = 0.6) -> list[str]:
@@ -15,9 +14,6 @@ def find_near_names(typed: str, names: Iterable[str], *, cutoff: float = 0.6) ->
 
     A name with other numbers is left out, because numbers are what tells hosts and apps of one kind apart.
     """
-    # Imported only here, so that commands without a mistake start faster.
-    import difflib
-
     numbers = re.findall("[1-9][0-9]*", typed)
     candidates = [name for name in names if re.findall("[1-9][0-9]*", name) == numbers]
     return difflib.get_close_matches(typed, candidates, n=1, cutoff=cutoff)

@@ -3,8 +3,6 @@
 mesosctl uses this to find the secrets that it must mask in its output.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 PIECE_LENGTH = 8

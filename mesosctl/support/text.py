@@ -1,12 +1,11 @@
 """Helpers that decode files written by users, make untrusted text safe to print, and format lists for messages."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
+lazy import unicodedata
 
 MAX_LISTED_NAMES = 5
 """How many names a message lists before it abbreviates."""
@@ -26,9 +25,6 @@ class InvisibleCharacter(NamedTuple):
 
     @property
     def description(self) -> str:
-        # Imported here, because few files have such characters.
-        import unicodedata
-
         return f"an invisible character, U+{ord(self.character):04X} ({unicodedata.name(self.character).lower()})"
 
     @property

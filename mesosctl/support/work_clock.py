@@ -1,7 +1,5 @@
 """A clock for the time that a command reports. It leaves out the waits for the operator's answers."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

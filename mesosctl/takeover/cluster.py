@@ -5,8 +5,6 @@ configuration files. From the surveys, `draft_inventory` derives each host's nam
 It also adds any other hosts that the configuration mentions.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

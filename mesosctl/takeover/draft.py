@@ -5,8 +5,6 @@ operator. "Remarks" describe configuration on the hosts that the inventory canno
 passwords that the operator must provide.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ from the hosts on the command line. It uses that cluster to "survey" the hosts, 
 configuration. A `Run` holds the SSH connections, and its `Report` says which hosts have failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 

@@ -6,8 +6,6 @@ files depends on how the program was installed. A build of Apache Mesos has shel
 packages have files in /etc/default, and a folder with one file for each flag.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence

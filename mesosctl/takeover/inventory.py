@@ -6,8 +6,6 @@ comment. The draft's remarks are listed at the end.
 An "unsurveyed" host was not contacted, and is known only from the configuration of other hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ This is part of `mesosctl init --from`. An inventory has one value of a flag for
 chosen. A host that differs gets a "remark", which is a note for the operator.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple

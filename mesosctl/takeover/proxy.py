@@ -8,8 +8,6 @@ The inventory has one proxy for all tools and hosts, so the most common proxy is
 remark.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections import Counter

@@ -5,8 +5,6 @@ The result is called the host's `Survey`, and `mesosctl init --from` derives an 
 prints.
 """
 
-from __future__ import annotations
-
 import base64
 import shlex
 from collections.abc import Iterable, Mapping

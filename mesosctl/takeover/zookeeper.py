@@ -4,8 +4,6 @@ This is part of `mesosctl init --from`. An inventory has one value of a setting 
 value is chosen. Whatever the inventory cannot express becomes a "remark", which is a note for the operator.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

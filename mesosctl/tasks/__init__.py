@@ -16,19 +16,19 @@ This package contains:
     helpers                  common/, and optional_roles.py, which drops the roles that a host cannot run
 """
 
-from __future__ import annotations
-
 import functools
 import importlib
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Protocol, cast
+from typing import Protocol, cast
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.frozen import frozen
-
-if TYPE_CHECKING:
-    from mesosctl.facts import Facts
-    from mesosctl.resources.types import Resource
+lazy from mesosctl.facts import Facts
+lazy from mesosctl.resources.purposes import with_purpose
+lazy from mesosctl.resources.types import Resource
+lazy from mesosctl.tasks.common.unmanaged_files import omit_unmanaged_files
+lazy from mesosctl.tasks.order import goes_first
+lazy from mesosctl.tasks.purposes import PURPOSE_BY_COMPONENT
 
 
 class ComponentModule(Protocol):
@@ -161,19 +161,11 @@ def resources_of_component(name: str, cluster: Cluster, host: Host, facts: Facts
     if not cluster.unmanaged_files:
         return resources
 
-    # Imported here because commands that only list the stages must start quickly.
-    from mesosctl.tasks.common.unmanaged_files import omit_unmanaged_files
-
     return omit_unmanaged_files(cluster, resources)
 
 
 def resources_of(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return all resources of a stage on a host, in the order in which they are applied. Each has a `purpose`."""
-    # Imported here because commands that only list the stages must start quickly.
-    from mesosctl.resources.purposes import with_purpose
-    from mesosctl.tasks.order import goes_first
-    from mesosctl.tasks.purposes import PURPOSE_BY_COMPONENT
-
     resources: list[Resource] = []
     for name in stage.components:
         resources += with_purpose(PURPOSE_BY_COMPONENT[name], resources_of_component(name, cluster, host, facts))

@@ -3,8 +3,6 @@
 `COMPONENTS` is in the order in which the services start. They stop in the opposite order.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS

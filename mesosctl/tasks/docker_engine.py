@@ -3,8 +3,6 @@
 The two are joined here because `proxy/` restarts Docker, and so cannot be imported by `docker/`.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Resource

@@ -4,8 +4,6 @@ An edit may change a service's port, TLS or password. Queries that are built fro
 answer from a service that works.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.facts import Facts

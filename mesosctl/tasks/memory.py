@@ -1,7 +1,5 @@
 """Says how much memory a host's system and services need, and how much of it the host's agent keeps from tasks."""
 
-from __future__ import annotations
-
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.shared.offered_memory import USUAL_RESERVE_MB

@@ -7,8 +7,6 @@ cannot run a role that is not optional, a safety check refuses the run instead.
 The dropped roles are remembered between runs, in `cluster.origins.learned`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

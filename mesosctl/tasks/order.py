@@ -1,7 +1,5 @@
 """Decides which resources of a stage are applied before its packages."""
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Archive, Resource

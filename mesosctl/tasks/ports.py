@@ -3,8 +3,6 @@
 Firewall rules, connectivity checks and the inventory's check for clashing ports are derived from these lists.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ something that the user must know before approving the plan: a key that gives ac
 tests/unit/components/test_purposes.py checks that for every resource.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.model.purpose import UNMENTIONED, Brief, Purpose, Topic

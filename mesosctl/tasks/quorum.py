@@ -5,8 +5,6 @@ serving. There are two exceptions, in which waiting would not help: the service 
 voters. One bundled master is a quorum, because it can lead alone.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosKind
 from mesosctl.support.frozen import frozen

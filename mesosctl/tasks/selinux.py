@@ -15,8 +15,6 @@ such a host booted directly into enforcing mode, nobody could log in. So mesosct
 mode first, and a later run switches it to enforcing mode.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, SelinuxMode
 from mesosctl.model.purpose import Purpose, Topic

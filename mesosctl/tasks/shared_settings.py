@@ -1,7 +1,5 @@
 """The settings on which hosts must agree. While only some hosts have a new value, their connections may be broken."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection
 

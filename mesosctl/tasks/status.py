@@ -9,8 +9,6 @@ A component provides a `Probe`, which has the functions for these steps:
 4. `Health.describe` returns a `Description`, which is one line of the summary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, field
 from enum import StrEnum

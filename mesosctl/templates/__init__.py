@@ -8,18 +8,15 @@ that quotes it for the file's format. Anything else is an error. A forgotten fil
 test, and not by the first user with an unusual password.
 """
 
-from __future__ import annotations
-
 import functools
 import threading
 from collections.abc import Hashable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+
+lazy from jinja2 import Environment, FileSystemLoader, StrictUndefined, Template
 
 from mesosctl.templates.filters import FILTERS, Quoted, Unquotable
-
-if TYPE_CHECKING:
-    from jinja2 import Environment, Template
 
 FOLDER = Path(__file__).parent
 _COMPILING = threading.Lock()
@@ -50,8 +47,6 @@ def _load_template(name: str) -> Template:
 
 @functools.cache
 def _get_environment() -> Environment:
-    from jinja2 import Environment, FileSystemLoader, StrictUndefined
-
     environment = Environment(
         loader=FileSystemLoader(FOLDER),
         auto_reload=False,

@@ -7,12 +7,11 @@ Sources: POSIX.1-2017 (Shell Command Language 2.2), systemd.syntax(7) and system
 java.util.Properties, apt.conf(5), git-config(1).
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable
 from urllib.parse import quote
+lazy import json
 
 from mesosctl.errors import MesosctlError
 
@@ -108,8 +107,6 @@ def wget2(value: str) -> Quoted:
 
 def yaml(value: str) -> Quoted:
     """Quote a value for YAML. A JSON string is also a valid double-quoted YAML scalar."""
-    import json
-
     return Quoted(json.dumps(_refuse_control_characters(value)))
 
 

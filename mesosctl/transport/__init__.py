@@ -19,17 +19,13 @@ An SSH connection is made in this order:
 Paramiko, so that commands start quickly if they need no connection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable, Iterator
 from enum import StrEnum
-from typing import TYPE_CHECKING, BinaryIO, Protocol
+from typing import BinaryIO, Protocol
 
 from mesosctl.errors import MesosctlError
 from mesosctl.support.frozen import frozen
-
-if TYPE_CHECKING:
-    from mesosctl.model import Host
+lazy from mesosctl.model import Host
 
 
 @frozen()

@@ -5,8 +5,6 @@ a failed negotiation, such as when client and server share no cipher. The error 
 that the user can be told what to add to sshd_config.
 """
 
-from __future__ import annotations
-
 from paramiko import Message, Transport
 from paramiko.ssh_exception import IncompatiblePeer
 

@@ -4,35 +4,38 @@ All hosts behind a bastion share its login. Inside a `share_bastions` block, all
 those that scan host keys or test a new key. A login to a bastion may cost the operator a one-time code.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+lazy from concurrent.futures import Future
 
 from mesosctl.transport import TransportError
+lazy from mesosctl.transport.configuration.endpoint import SshEndpoint
+lazy from mesosctl.transport.server_connection import ServerConnection
+lazy from mesosctl.transport.trust.host_keys import HostKey
 
-if TYPE_CHECKING:
-    from concurrent.futures import Future
-
-    from mesosctl.transport.configuration.endpoint import SshEndpoint
-    from mesosctl.transport.server_connection import ServerConnection
-    from mesosctl.transport.trust.host_keys import HostKey
+# A class would load a lazy import that its fields name directly.
+type LazySshEndpoint = SshEndpoint
 
 
 class BastionError(TransportError):
     """The connection to a bastion has failed, so every host behind it would fail in the same way."""
 
-    bastions: tuple[SshEndpoint, ...] = ()
+    bastions: tuple[LazySshEndpoint, ...] = ()
     """All bastions on the way to the host."""
+
+
+# A class would load a lazy import that its fields name directly.
+type LazyServerConnection = ServerConnection
+type LazyHostKey = HostKey
 
 
 class Login(NamedTuple):
     """A connection with the host key that its server has presented."""
 
-    connection: ServerConnection
-    host_key: HostKey | None
+    connection: LazyServerConnection
+    host_key: LazyHostKey | None
     """None for a connection that the operator has opened with `ssh`."""
 
 
@@ -49,8 +52,6 @@ class Bastions:
         If `log_in` fails, all these threads raise its error. After a failure or a lost connection, the next caller logs
         in again.
         """
-        from concurrent.futures import Future  # every command imports this module, and most need no bastion
-
         with self._lock:
             future = self._logins.get(route)
             if future is not None and future.done() and not future.result().connection.is_connected:

@@ -8,8 +8,6 @@ with SSH keys only, never with a password. The bastion is then reported as unkno
 can confirm all keys at once. The scan does not log in to a bastion whose key has changed.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Container, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -13,8 +13,6 @@ A host is logged in to again only after its connection was lost, or with `connec
 works. Credentials that a host has refused are not offered to it again.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import threading
@@ -23,16 +21,18 @@ import weakref
 from collections.abc import Callable, Generator, Hashable, Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.transport import Completed, Connection, Dialogue, LoginMethod, Transport, TransportError
 from mesosctl.transport.logins.prompts import current_prompts
-
-if TYPE_CHECKING:
-    from mesosctl.model import DeclaredCluster, Host
-    from mesosctl.transport.sockets import Tunnel
-    from mesosctl.transport.ssh import SshConnection, SshTransport
+lazy from mesosctl.model import DeclaredCluster, Host
+lazy from mesosctl.model.state import ClusterState
+lazy from mesosctl.transport import ssh
+lazy from mesosctl.transport.configuration.endpoint import get_ssh_destination
+lazy from mesosctl.transport.sessions.session import ConnectionLost
+lazy from mesosctl.transport.sockets import Tunnel
+lazy from mesosctl.transport.ssh import SshConnection, SshTransport
 
 TRUSTED_IDLE_SECONDS = 3.0
 """How long a login may have been unused before its next user tests it. The host may have rebooted in the meantime."""
@@ -136,8 +136,6 @@ class LoginPool:
 
     def get_transport(self, cluster: DeclaredCluster, *, may_ask: bool) -> SshTransport:
         """Return the transport that makes new logins to a cluster's hosts. It holds the logins to their bastions."""
-        from mesosctl.transport import ssh  # importing Paramiko takes longer than many commands
-
         credentials = _describe_credentials(cluster)
         with self._lock:
             if transport := self._transports.get((credentials, True)) or self._transports.get((credentials, may_ask)):
@@ -149,8 +147,6 @@ class LoginPool:
 
     def get_login(self, host: Host, transport: SshTransport) -> _Login:
         """Return the login to a host. If there is none, log in with `transport`, which may raise TransportError."""
-        from mesosctl.transport.configuration.endpoint import get_ssh_destination
-
         destination = (host.name, *get_ssh_destination(host))
         with self._lock:
             login_lock = self._login_locks.setdefault(destination, threading.Lock())
@@ -196,8 +192,6 @@ def _describe_credentials(cluster: DeclaredCluster) -> Hashable:
     A transport reads the cluster's SSH key and host keys only once, but a command may change them. A transport also
     looks for bastions among the cluster's hosts.
     """
-    from mesosctl.model.state import ClusterState
-
     state = ClusterState(cluster.state_dir)
     return (
         _identify_file_version(state.operator_key),
@@ -306,8 +300,6 @@ class PooledConnection:
 
     def open_tcp_channel(self, address: str, port: int) -> Tunnel:
         """Open a tunnel like `SshConnection.open_tcp_channel`. Several threads may call this method at once."""
-        from mesosctl.transport.sessions.session import ConnectionLost
-
         login = self._get_working_login()
         try:
             channel = login.connection.open_tcp_channel(address, port)

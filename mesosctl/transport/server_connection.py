@@ -1,7 +1,5 @@
 """Defines what mesosctl needs from an SSH client, once the client has logged in to a host or a bastion."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

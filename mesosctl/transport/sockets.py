@@ -7,8 +7,6 @@ also gives up on a server that stays silent during login. Any thread can close t
 read and write at once.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os
@@ -224,7 +222,7 @@ class Connector:
         """
         try:
             return _look_up_addresses(address, port, socket.AI_NUMERICHOST)
-        except (socket.gaierror, UnicodeError):
+        except socket.gaierror, UnicodeError:
             # It is a name, and not an IP address.
             pass
 

@@ -14,8 +14,6 @@ particular key is accepted. `TransportWithoutClusterKey` tests that logging in s
 That is the SSH key that mesosctl keeps for the cluster on this machine (`ClusterState.operator_key`).
 """
 
-from __future__ import annotations
-
 import copy
 import math
 import os
@@ -270,7 +268,7 @@ class SshTransport:
         attempt.answers.begin_connection()
         try:
             return Login(self._attempt_login(attempt, bastion), attempt.host_key)
-        except (KeyFilesRefused, StaleQuestion, TransportError):
+        except KeyFilesRefused, StaleQuestion, TransportError:
             # Paramiko can still log in with a typed passphrase.
             history.has_refused_key_files = True
             return None

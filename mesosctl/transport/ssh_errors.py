@@ -5,8 +5,6 @@ that accept the credentials but then give no shell. They search what the host pr
 expired password.
 """
 
-from __future__ import annotations
-
 import re
 
 from paramiko import AuthenticationException, ChannelException

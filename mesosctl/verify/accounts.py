@@ -1,7 +1,5 @@
 """Lets the checks of `mesosctl verify` look up accounts, and read files in homes that root may be unable to enter."""
 
-from __future__ import annotations
-
 from testinfra.host import Host
 
 from mesosctl.model.user_account import UserAccount

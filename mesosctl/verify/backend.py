@@ -5,8 +5,6 @@ reach a host in the same way as every other mesosctl command. The backend behave
 logged in as root. tests/integration/health/test_testinfra_backend.py compares the two.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 from typing import Any

@@ -6,8 +6,6 @@ lists each such gap as an `Omission`.
 A test is "shipped" if it comes with mesosctl. Users can add tests of their own, which belong to no chapter.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase

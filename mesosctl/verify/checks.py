@@ -12,17 +12,13 @@ With `once=True`, the test runs once for the whole cluster. It then gets the tes
 fixture `on`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 import pytest
 
 from mesosctl.model import Cluster, Host, Role
 
-Test = TypeVar("Test", bound=Callable[..., None])
 When = Callable[[Cluster], bool]
 
 MARK = "check"
@@ -59,6 +55,8 @@ class Scope:
         return self.role is None or host.has(self.role)
 
 
-def check(role: Role | None = None, *, when: When | None = None, once: bool = False) -> Callable[[Test], Test]:
+def check[Test: Callable[..., None]](
+    role: Role | None = None, *, when: When | None = None, once: bool = False
+) -> Callable[[Test], Test]:
     """Return a decorator that marks a test with its `Scope`."""
     return pytest.mark.check(Scope(role, when, once))

@@ -6,13 +6,11 @@ through a pipe (`process_pool.py`). The arguments and results of the methods can
 pytest run, the fixtures call the methods directly.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.inspection.probes.agent_probes import AgentProbe, probe_agents
@@ -23,8 +21,6 @@ from mesosctl.transport.pool import open_transport
 from mesosctl.verify.commands import CommandOutput, run_together
 from mesosctl.verify.managed_files import FileComparison, compare_managed_files
 from mesosctl.verify.proxy_results import ProxyResult, run_proxy_test
-
-Result = TypeVar("Result")
 
 
 class Command(NamedTuple):
@@ -135,7 +131,7 @@ class ClusterAccess:
     def get_agent_probes(self) -> list[AgentProbe]:
         return self.start_probing_agents().result()
 
-    def _start_once(self, name: str, work: Callable[[], Result]) -> Future[Result]:
+    def _start_once[Result](self, name: str, work: Callable[[], Result]) -> Future[Result]:
         with self._lock:
             if name not in self._started:
                 self._started[name] = run_in_background(work)

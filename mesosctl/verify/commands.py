@@ -1,7 +1,5 @@
 """Runs the commands of acceptance checks on a host, several in one round trip, and returns their output."""
 
-from __future__ import annotations
-
 import base64
 import shlex
 from collections.abc import Callable, Sequence

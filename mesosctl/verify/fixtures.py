@@ -14,8 +14,6 @@ A test that takes `host` or `node` runs once for each machine. Its `@check` deco
 can select fewer machines. Any other test runs once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

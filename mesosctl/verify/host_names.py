@@ -3,8 +3,6 @@
 A `Node` is a host's entry in the inventory. A `Host` is the testinfra object that runs commands on a host.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 

@@ -3,8 +3,6 @@
 This lets existing testinfra tests choose their hosts in the usual way when they run with mesosctl's fixtures.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -6,8 +6,6 @@ Two machines take part in a request. `host` sends the request; it is a testinfra
 machine. `node` runs the service that receives the request; it is a `Node`, which is a machine's entry in the inventory.
 """
 
-from __future__ import annotations
-
 import http.client
 import io
 import re

@@ -1,7 +1,5 @@
 """Writes the results of `mesosctl verify`, the acceptance checks of a cluster, as JUnit XML for CI servers."""
 
-from __future__ import annotations
-
 import re
 import xml.etree.ElementTree as Xml
 from collections import Counter

@@ -8,8 +8,6 @@ The safety checks of `plan` are skipped. Otherwise a file that someone has edite
 run, and the edit would not be reported.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

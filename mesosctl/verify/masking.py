@@ -5,8 +5,6 @@ and its diffs may split a secret into pieces. So this module masks the operands 
 explains the failure. It also masks fragments of secrets.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cached_property
 from urllib.parse import quote

@@ -3,8 +3,6 @@
 A test is "shipped" if it is one of mesosctl's own acceptance checks. Any other test was written by the user.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ Such checks run on the servers. If all the commands started at once, they could 
 CPU until the master's lease ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 QUEUES = 3

@@ -1,7 +1,5 @@
 """Chooses the ports between ZooKeeper's servers that the firewall's check connects to."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.model import Cluster, Host, Role

@@ -5,8 +5,6 @@ It is an alternative to `mesosctl verify`. For example, this runs mesosctl's tes
     pytest -p mesosctl.verify.plugin --mesosctl-inventory inventory.yaml --pyargs mesosctl.verify.suite acceptance/
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

@@ -12,8 +12,6 @@ those. So the pool forks its *workers* at the start. A worker has no threads, an
         item's process     runs the function, and uses the worker's pipe
 """
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import os
@@ -28,13 +26,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from multiprocessing.connection import Connection
-from typing import Any, Generic, NamedTuple, NoReturn, TypeVar
+from typing import Any, NamedTuple, NoReturn
 
 from mesosctl.errors import MesosctlError
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
-Service = TypeVar("Service")
 
 FORK = multiprocessing.get_context("fork")
 _STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -75,7 +69,7 @@ def list_open_channels() -> dict[int, int]:
     return channels
 
 
-class ProcessPool(Generic[Item, Result, Service]):
+class ProcessPool[Item, Result, Service]:
     """Runs `work(item, service)` for up to `size` items at a time. Create it while no other thread is at work.
 
     `private_channels` is an earlier result of `list_open_channels`. The forked processes let go of those sockets and
@@ -153,7 +147,7 @@ class _Worker:
                     self._pipe.send(_answer_call(service, message))
                 else:
                     result = message
-        except (EOFError, OSError):
+        except EOFError, OSError:
             raise MesosctlError(f"the process for {item} was killed") from None
 
         if not isinstance(result, _Returned):

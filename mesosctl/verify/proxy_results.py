@@ -4,8 +4,6 @@ The hosts cannot test the proxy independently of each other, as they run the oth
 them would lock the account. So the test runs once for all hosts, and each host's check only reports its own result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Some fields and values have unusual names: a check is a "promise", which is "hel
 fails. These names appear in the JSON output, so they cannot be changed without breaking users' scripts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -6,22 +6,18 @@ for a command, all those commands are sent at once. That is a *round*. The numbe
 in the longest check, however many checks there are. A check shortens itself with `map_in_same_rounds`.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 from contextvars import ContextVar
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from mesosctl.support.background import run_in_background
 from mesosctl.verify.cluster_access import Command, ConnectionFailure
 from mesosctl.verify.commands import CommandOutput, run_binary_safe
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 SendCommands = Callable[[Sequence[Command]], Mapping[Command, CommandOutput | ConnectionFailure]]
 
 STRAGGLER_SECONDS = 0.5
@@ -42,7 +38,7 @@ class FinishedCheck(NamedTuple):
             raise self.error
 
 
-def map_in_same_rounds(function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
+def map_in_same_rounds[Item, Result](function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
     """Return `function(item)` for each item, or raise the error of the first item that has one.
 
     Within `Rounds.run_checks`, the calls run at the same time, so that their commands are sent together.
@@ -97,7 +93,7 @@ class Rounds:
 
         return [future.result() for future in futures]
 
-    def split_check(self, parts: Sequence[Callable[[], Result]]) -> list[Result]:
+    def split_check[Result](self, parts: Sequence[Callable[[], Result]]) -> list[Result]:
         """Run the parts of the calling check as if each were a check, and return their results."""
         extra_checks = len(parts) - 1
         with self._changed:

@@ -4,8 +4,6 @@
 except the few that are meant to be public.
 """
 
-from __future__ import annotations
-
 from testinfra.host import Host
 
 from mesosctl.model import Role

@@ -9,8 +9,6 @@ shipped checks of its place at the same time (`rounds.py`). It then lets pytest 
 such as the user's. The SSH connections stay in the main process (`cluster_access.py`).
 """
 
-from __future__ import annotations
-
 import inspect
 import io
 import os

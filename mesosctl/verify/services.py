@@ -7,8 +7,6 @@ The report prints an assertion's message after the check's title, which names th
 the service "it".
 """
 
-from __future__ import annotations
-
 import functools
 import re
 

@@ -7,8 +7,6 @@ The plugin `fixtures.Fixtures` puts the fixtures' values into pytest's stash, an
 there. They are module-level functions because pytest has deprecated session fixtures that are methods of a plugin.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

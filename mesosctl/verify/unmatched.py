@@ -4,8 +4,6 @@
 `checks.py`), and with the variable `testinfra_hosts` of its module.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.model import Cluster

@@ -3,8 +3,6 @@
 Prints tables and writes all samples as JSON. It judges nothing: machines differ, ratios are for reading.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import platform

@@ -4,8 +4,6 @@ CPU time of this process, so that a busy machine does not count. Every framework
 is a cycle over free agents that everyone declined.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from random import Random

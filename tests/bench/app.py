@@ -6,8 +6,6 @@ instances run, in milliseconds an instance. The "fork and command alone" are wha
 executor and its command, whatever the executor itself is like.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import importlib

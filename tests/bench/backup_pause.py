@@ -7,8 +7,6 @@ pause lasts from the last that the server accepted to the next. Each backup star
 cache. Once the server is back the link is no longer shaped, because the rest of the transfer has no bearing on it.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

@@ -9,8 +9,6 @@ The machines run User-mode Linux, because Clusterd needs cgroup v2. Its system c
 results with each other.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

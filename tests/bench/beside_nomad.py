@@ -4,8 +4,6 @@ Each system runs on loopback in a network namespace that this program creates, s
 its own namespaces for processes and mounts, so nothing outlives it. The systems take turns. It needs root.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """What a run costs a host, in counts that do not depend on the machine's load: processes, round trips and bytes."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
@@ -13,12 +11,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tests.bench import ssh_traffic
-
-if TYPE_CHECKING:
-    from tests.cluster.conftest import Cluster
+lazy from tests.cluster.conftest import Cluster
 
 ROOM = 1.1
 """The factor by which processes and bytes may exceed their recorded counts."""

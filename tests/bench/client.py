@@ -5,8 +5,6 @@ The payload uses no facts, so it gathers those that every change needs, as `seli
 `python -m tests.bench.client INVENTORY` prints how many resources were changed and how many hosts failed.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Each row is compared with a floor that is measured in the same run. It judges nothing.
 """
 
-from __future__ import annotations
-
 import argparse
 import compileall
 import json

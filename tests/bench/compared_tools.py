@@ -1,7 +1,5 @@
 """The tools that are compared: how each is told of the targets and of the payload, and the command that runs it."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

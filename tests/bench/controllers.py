@@ -4,8 +4,6 @@ The controllers, HAProxy and unbound are real. Marathon is a stand-in, so times 
 tasks are one more HAProxy, which answers with the loopback address at which it was reached.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import itertools
@@ -223,7 +221,7 @@ def _answer(address: str, port: int, host: str) -> str:
         try:
             connection.request("GET", "/", headers={"Host": host})
             return connection.getresponse().read().decode()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return ""
 
 

@@ -4,8 +4,6 @@ Seconds until a task runs that is requested at the moment of the fault. Each sys
 default settings, on loopback in namespaces of its own (see `beside_nomad`). It needs root.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import http.client
@@ -26,7 +24,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from datetime import datetime
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import aiohttp
 
@@ -34,8 +32,6 @@ from mesosctl.runtime.balancing.follower import MarathonFollower
 from tests.bench.beside_nomad import GET_NOMAD, NAMESPACES, THIS_CHECKOUT, cgroups_of_nomad, remove_cgroups_of_nomad
 from tests.helpers import processes
 from tests.helpers.waiting import eventually
-
-T = TypeVar("T")
 
 SERVERS = (0, 1, 2)
 FAULTS = ("killed", "frozen")
@@ -62,7 +58,7 @@ def call(port: int, path: str, body: object = None) -> tuple[int, Any]:
     return answer.status, json.loads(content) if answer.status < 300 else {}
 
 
-def until(look: Callable[[], T]) -> T:
+def until[T](look: Callable[[], T]) -> T:
     """Return the first result that is true. Servers may be away meanwhile."""
     return eventually(look, PATIENCE_SECONDS, ignoring=(OSError, http.client.HTTPException), interval=0.05)
 

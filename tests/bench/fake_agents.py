@@ -6,8 +6,6 @@ is killed. Prints a JSON line whenever that changes: how many are registered, ho
 and when (CLOCK_MONOTONIC).
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

@@ -5,8 +5,6 @@ shell: it reads the program that arrives, and prints the facts of a new host, or
 latency is added in each direction, so one round trip takes LATENCY seconds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import platform
 import re

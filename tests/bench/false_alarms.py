@@ -5,8 +5,6 @@ masters restart in turn, and agents and masters are paused. One agent's firewall
 No task may be replaced; the exit code is 1 if one is. It needs root.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

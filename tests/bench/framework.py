@@ -1,7 +1,5 @@
 """A scheduler that costs as little as it can: plain HTTP and JSON, one connection for events and one for calls."""
 
-from __future__ import annotations
-
 import http.client
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ The peer reads the same inventory with PyYAML, renders seven small templates a h
 file: the least that a program of this kind does. They take turns.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

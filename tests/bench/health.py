@@ -12,8 +12,6 @@ What does not depend on what else runs is in CPU time: the longest step of the s
 the answer", which the event loop's thread did between a question and its answer. On idle cores the wait is little more.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import itertools

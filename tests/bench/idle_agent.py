@@ -4,8 +4,6 @@ Both agents run at the same time, so that they see the same machine. Each task b
 the most metrics. It needs root.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import tempfile

@@ -3,8 +3,6 @@
 The inventory is the secured one that `init` writes. The hosts are simulated behind real SSH, at 50 ms of round trip.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import tempfile

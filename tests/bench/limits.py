@@ -5,8 +5,6 @@ which it must refuse, then input at the limit, which it deploys. Then it is kill
 times, so other load on the machine matters little.
 """
 
-from __future__ import annotations
-
 import argparse
 import resource
 import tempfile

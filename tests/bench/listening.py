@@ -4,8 +4,6 @@ Milliseconds of wall time and of the processor up to the first connection that i
 does nothing.
 """
 
-from __future__ import annotations
-
 import json
 import statistics
 import subprocess

@@ -5,8 +5,6 @@ its link goes first, so that not even its kernel says goodbye. Each round has a 
 (see `beside_nomad`). It needs root.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

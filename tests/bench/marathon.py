@@ -6,8 +6,6 @@ at once, listed, changed; then Marathon is killed and started anew on what it st
 Seconds of wall time unless the name says otherwise; everything shares the machine's cores.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

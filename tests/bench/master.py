@@ -6,8 +6,6 @@ gets an offer of every agent, declines them, launches tasks; then the master is 
 back by themselves. Seconds of wall time unless the name says otherwise.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

@@ -5,8 +5,6 @@ CPU of what a tool leaves in the background (OpenSSH's shared connections) is co
 has ended.
 """
 
-from __future__ import annotations
-
 import ctypes
 import json
 import os

@@ -1,7 +1,5 @@
 """The bundled runtime and Nomad behind one interface, each with one server and one agent on their default ports."""
 
-from __future__ import annotations
-
 import compileall
 import http.client
 import json

@@ -1,7 +1,5 @@
 """The program of the ssh loop, sent by plain Paramiko: `paramiko_loop.py KEY KNOWN_HOSTS PROGRAM HOSTS PORT`."""
 
-from __future__ import annotations
-
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What every tool does on every target: 15 files and 10 commands, each checked before it is done."""
 
-from __future__ import annotations
-
 import hashlib
 import shlex
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The client's and the servers' time is divided by the number of all hosts, and th
 What the hosts would have used anyway is subtracted. It judges nothing: a command that fails is marked in its row.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -4,8 +4,6 @@
 again with `--prune`. The master is real, and the agents are simulated.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """What was measured, as tables: medians, ratios within a round, and the goals."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ Each client is compared with a loop that uses the same key exchange. The default
 both sides several times the CPU of Paramiko's Curve25519.
 """
 
-from __future__ import annotations
-
 import argparse
 import compileall
 import shutil

@@ -3,8 +3,6 @@
 `python -m tests.bench.ssh_traffic FILE ARGUMENT…` runs a mesosctl command, and writes its counts to FILE as JSON.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter, defaultdict

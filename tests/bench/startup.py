@@ -1,7 +1,5 @@
 """What commands cost that contact no host."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

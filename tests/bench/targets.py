@@ -5,8 +5,6 @@ its own to a tool: same paths, separate content. The rest is this machine's. roo
 this machine's user has in ~/.bashrc would cost every tool, for every session.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

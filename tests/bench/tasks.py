@@ -6,8 +6,6 @@ ACCEPT. In between, in turn with them, a shell starts `/bin/true` as often: the 
 Milliseconds, medians.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

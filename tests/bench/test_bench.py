@@ -1,7 +1,5 @@
 """The bench itself, small: two targets, mesosctl beside the ssh loop, a crowd of five. Nothing is asserted on time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import AbstractContextManager

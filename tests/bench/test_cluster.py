@@ -1,7 +1,5 @@
 """The benchmark on lab hosts, at its smallest size. Nothing is asserted on time."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

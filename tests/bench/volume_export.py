@@ -7,8 +7,6 @@ file on the disk. Times are for the whole command, with its start, its login and
 the app and the wait until it runs again. Memory is that of the largest process on this machine.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -3,8 +3,6 @@
 README.md lists what it ends with.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

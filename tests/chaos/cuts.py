@@ -5,8 +5,6 @@ reach them, no fault between the servers and the agents makes a request fail or 
 README.md lists the faults.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import signal
@@ -211,7 +209,7 @@ def _get(ingress: str, name: str) -> bool:
     try:
         connection.request("GET", "/", headers={"Host": f"{name}.example.com"})
         return connection.getresponse().status == 200
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
     finally:
         connection.close()

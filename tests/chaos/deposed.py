@@ -1,7 +1,5 @@
 """Orders for a frozen leader, which it reads when it wakes up deposed. None may take effect through it."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import uuid

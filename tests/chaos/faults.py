@@ -1,7 +1,5 @@
 """The faults: which host each hits, how it begins, how it ends, and what puts the host in order afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path

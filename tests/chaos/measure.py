@@ -1,7 +1,5 @@
 """One fault, from a green cluster to a green cluster, and what is counted meanwhile."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Types them one after the other on a lab of seven hosts and prints a table: how l
 failed, how many tasks ended. With `--from REVISION` the code of that Git revision sets the cluster up.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess
@@ -124,7 +122,7 @@ class Watch:
             try:
                 site = connect(inventory=str(self.cluster.inventory))
                 tasks = site.marathon.app(str(APP["id"])).document["tasks"]
-            except (MesosctlError, OSError, yaml.YAMLError):
+            except MesosctlError, OSError, yaml.YAMLError:
                 continue  # no leader for a moment, or a file that is being written
             self.tasks = {task["id"]: task for task in tasks if task["state"] == "TASK_RUNNING"}
             self.fewest = min(self.fewest, len(self.tasks))

@@ -3,8 +3,6 @@
 The secured cluster has one server and one agent, so that no fault is hidden by redundancy. README.md lists the faults.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import signal

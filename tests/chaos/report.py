@@ -1,7 +1,5 @@
 """What faults did, as a table."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -79,7 +77,7 @@ def table(rounds: Sequence[Round]) -> str:
     """Failed requests of how many, seconds, and numbers of tasks."""
     rows = [HEADS, *map(_cells, rounds)]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+    return "\n".join("  ".join(map(str.ljust, row, widths, strict=False)).rstrip() for row in rows)
 
 
 def _cells(found: Round) -> tuple[str, ...]:

@@ -1,7 +1,5 @@
 """Steps of a run that can fail: what was done, and what came in its way, become one message."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable, Iterator

@@ -1,14 +1,12 @@
 """The app that runs while faults happen, and what became of its tasks: by Marathon's word, and by what hosts show."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from mesosctl.clients.errors import Exists, Locked, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
@@ -18,8 +16,6 @@ from mesosctl.transport import TransportError
 from tests.chaos.steps import PATIENCE, until
 from tests.cluster.campaign import AGENTS
 from tests.cluster.conftest import Cluster
-
-Answer = TypeVar("Answer")
 
 INSTANCES = 4
 STARTED = "/var/tmp/chaos-started"
@@ -130,7 +126,7 @@ def runs_wanderer(cluster: Cluster, host: str) -> bool:
     return bool(cluster.sh(host, "pgrep -fx 'sleep 200000' || :"))
 
 
-def insist(ask: Callable[[], Answer]) -> Answer:
+def insist[Answer](ask: Callable[[], Answer]) -> Answer:
     """Ask Marathon until it answers: it may just elect a leader."""
     return retry(ask, on=(TransportError, Unavailable), timeout=PATIENCE, interval=0.5)
 
@@ -162,7 +158,7 @@ def seconds_to_run(marathon: MarathonClient, host: str | None, limit: float, eno
                 taken = True
             if marathon.app(PROBE["id"]).document["tasksRunning"]:
                 return time.monotonic() - since
-        except (Exists, Locked):
+        except Exists, Locked:
             taken = True
         except NotFound:
             taken = False

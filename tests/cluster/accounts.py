@@ -1,7 +1,5 @@
 """Control machines with a home of their own, for one lab."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A `bootstrap` that runs while the test does something to it."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

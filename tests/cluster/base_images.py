@@ -1,7 +1,5 @@
 """Stand-ins for the images that users pull for `lab up --from`. Each is built once, without a registry."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The host that was set up by hand, and its takeover."""
 
-from __future__ import annotations
-
 import json
 import urllib.request
 from pathlib import Path

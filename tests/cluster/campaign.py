@@ -4,8 +4,6 @@ Every task writes a line on its host when it runs. Short ones then end; long one
 must live through everything. The framework is PARTITION_AWARE: what it is told says whether a task can still run.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import time
@@ -167,7 +165,7 @@ def ask(cluster: Cluster, host: str, path: str) -> Any:
         connection.request("GET", path)
         answer = connection.getresponse()
         return json.loads(answer.read()) if answer.status == 200 else None
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return None
     finally:
         connection.close()

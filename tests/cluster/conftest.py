@@ -1,7 +1,5 @@
 """`Cluster` runs mesosctl on a lab. The fixture `cluster` is an open one of three servers and two agents."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

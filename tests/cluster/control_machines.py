@@ -3,8 +3,6 @@
 This machine's own files stay as they are: a desk that needs other ones has a mount namespace.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import shlex

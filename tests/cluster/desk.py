@@ -1,7 +1,5 @@
 """Types the commands of the manual as a person would."""
 
-from __future__ import annotations
-
 import os
 import pty
 import re

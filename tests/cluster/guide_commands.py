@@ -1,7 +1,5 @@
 """What somebody who knows the install guide types on a server of a secured cluster, and what they must get."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An app behind the ingress, and requests to it."""
 
-from __future__ import annotations
-
 import http.client
 import socket
 import ssl

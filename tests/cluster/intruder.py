@@ -1,7 +1,5 @@
 """What root on a host of a secured lab finds there, and what the cluster's servers let it do with that."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Labs that live only as long as the tests of one module: the kernel carries few hosts at once."""
 
-from __future__ import annotations
-
 import ipaddress
 import subprocess
 from collections.abc import Iterator

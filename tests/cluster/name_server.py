@@ -1,7 +1,5 @@
 """The name server of a site."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Mapping

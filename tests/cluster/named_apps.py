@@ -1,7 +1,5 @@
 """An app with a name and a VIP, and clients of it."""
 
-from __future__ import annotations
-
 import json
 
 from tests.cluster.conftest import Cluster

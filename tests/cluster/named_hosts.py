@@ -1,7 +1,5 @@
 """Three hosts with DNS names, whose addresses a test can change."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """An app whose image comes from a bundle."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,17 +1,13 @@
 """Runs the Ansible roles against a lab."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from tests.cluster.conftest import Cluster
+lazy from tests.cluster.conftest import Cluster
 
 ROLES = Path(__file__).parents[2] / "roles"
 BIN = Path(sys.executable).parent

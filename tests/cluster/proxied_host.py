@@ -1,7 +1,5 @@
 """A cluster of one host behind a proxy, for tests of the files that mesosctl shares with other owners."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 from mesosctl.lab import ImageKind

@@ -4,8 +4,6 @@ tinyproxy's own configuration takes letters and digits as a password only, so th
 it lets in to tinyproxy. All of it listens on the control machine's addresses in the lab's network.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import ipaddress
@@ -19,14 +17,11 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import TypeVar
 
 from mesosctl.inspection.proxy.proxy_answers import TEST_HOST_NAME
 from mesosctl.lab import Lab
 from tests.helpers.ports import free_port
 from tests.helpers.waiting import TIMEOUT, eventually
-
-AnyServer = TypeVar("AnyServer", bound=socketserver.ThreadingTCPServer)
 
 USER = "anna"
 PASSWORD = "p@ss: /%&<'\"$"
@@ -169,7 +164,7 @@ def _pump(source: socket.socket, target: socket.socket) -> None:
 
 
 @contextmanager
-def _served(server: AnyServer) -> Iterator[AnyServer]:
+def _served[AnyServer: socketserver.ThreadingTCPServer](server: AnyServer) -> Iterator[AnyServer]:
     thread = threading.Thread(target=server.serve_forever, args=(0.1,), daemon=True)
     server.daemon_threads = True
     thread.start()

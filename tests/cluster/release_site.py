@@ -1,7 +1,5 @@
 """A cluster with three Marathons and an ingress, and web apps on it whose visitors never retry."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

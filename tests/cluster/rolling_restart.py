@@ -1,7 +1,5 @@
 """Watches three ZooKeeper servers while something restarts them."""
 
-from __future__ import annotations
-
 import threading
 import uuid
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Makes a lab's bastion demand a key and a one-time code, and opens a control connection to it, as the manual says."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from collections.abc import Iterator

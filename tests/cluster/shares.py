@@ -3,8 +3,6 @@
 The same steps run on cgroup v1 and v2: see `test_shares.py` here and in `tests/machines`.
 """
 
-from __future__ import annotations
-
 import json
 import time
 import urllib.request

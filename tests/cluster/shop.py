@@ -1,7 +1,5 @@
 """The images of examples/shop, and its customers."""
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import os

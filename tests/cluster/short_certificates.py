@@ -1,8 +1,6 @@
 """`python -m tests.cluster.short_certificates END ARGUMENT…` is mesosctl, but the certificates that it makes end at
 END, in seconds since the epoch. It replaces only those of the hosts in MESOSCTL_TEST_REISSUE."""
 
-from __future__ import annotations
-
 import os
 import sys
 from datetime import timedelta

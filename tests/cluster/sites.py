@@ -7,8 +7,6 @@ with sites.site_of("example", GATE["readme"], 2, folder) as site:
 The test brings the proxy, because some need two, or one with other servers behind it.
 """
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from collections.abc import Iterator, Mapping, Sequence

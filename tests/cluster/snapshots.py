@@ -1,7 +1,5 @@
 """Snapshots of a lab's hosts, as a hypervisor takes them. One from before the installation stands for a reinstall."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

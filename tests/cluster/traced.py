@@ -1,7 +1,5 @@
 """Finds out which files services open, by tracing their restart on a lab host with this machine's strace."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """A cluster whose apps are used on every path, and the table of the requests that failed during each operation."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

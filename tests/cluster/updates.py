@@ -1,7 +1,5 @@
 """A package source on a host itself, with an update that a test controls."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

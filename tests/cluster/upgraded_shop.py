@@ -1,7 +1,5 @@
 """examples/shop on three hosts that an earlier release has set up, and the check that an operation does it no harm."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

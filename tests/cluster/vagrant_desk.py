@@ -1,7 +1,5 @@
 """A user's clone and home, in which tests type the commands of the Vagrant job."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """What users have on a cluster while it is operated on, and the proof that an operation did it no harm."""
 
-from __future__ import annotations
-
 import json
 import os
 import uuid

@@ -1,7 +1,5 @@
 """A release of ZooKeeper to install from, put together of the jars of this machine's own package."""
 
-from __future__ import annotations
-
 import re
 import tarfile
 import zipfile

@@ -1,7 +1,5 @@
 """An agent as users start it, for tests that play its master."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """Runs `mesosctl app` against a real Marathon."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """The scenario of a backup of a large cluster that is never quiet."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Iterator

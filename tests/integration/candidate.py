@@ -3,8 +3,6 @@
 It reads ZooKeeper's address from standard input, and prints `candidate` once it knows a leader.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """Real one-time codes and a real Kerberos realm for an sshd on loopback."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

@@ -1,12 +1,10 @@
 """What the tests of one host share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
+lazy from playwright.sync_api import Page
 
 from mesosctl import dev
 from tests.helpers.ports import free_port
@@ -15,9 +13,6 @@ from tests.integration.docker_engine import engine
 from tests.integration.fake_master import FakeMaster
 from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
-
-if TYPE_CHECKING:
-    from playwright.sync_api import Page
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -1,7 +1,5 @@
 """The Docker containers of a real agent's tasks."""
 
-from __future__ import annotations
-
 import subprocess
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A tiny image for tests, made of programs of this host: no registry is needed."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

@@ -1,7 +1,5 @@
 """Masters that a real ZooKeeper elects, and their agent."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os
@@ -76,7 +74,7 @@ class Cluster:
             connection.request("GET", path)
             answer = connection.getresponse()
             return answer.status, answer.headers.get("Location"), answer.read()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return 0, None, b""
         finally:
             connection.close()

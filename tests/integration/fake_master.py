@@ -1,7 +1,5 @@
 """A master that only listens: agents register with it, tests send them messages and read theirs."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import queue
@@ -10,7 +8,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import TypeVar
 
 import msgspec
 
@@ -20,8 +17,6 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo, MasterInfo
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus
-
-M = TypeVar("M", bound=agent_protocol.Message)
 
 AGENT_ID = AgentID("fake-S0")
 FRAMEWORK = FrameworkInfo(
@@ -72,7 +67,7 @@ class FakeMaster:
         task = TaskInfo(name=name, task_id=TaskID(name), agent_id=AGENT_ID, command=info)
         self.send(agent_protocol.RunTasks(FRAMEWORK, (msgspec.structs.replace(task, **changes),)))
 
-    def wait_for(self, type_: type[M], seconds: float = 60.0) -> M:
+    def wait_for[M: agent_protocol.Message](self, type_: type[M], seconds: float = 60.0) -> M:
         """The next message of a type; others before it are kept for those who wait for them. Raises queue.Empty."""
         for message in self._passed_over:
             if isinstance(message, type_):

@@ -1,7 +1,5 @@
 """Deploys apps with an image through the command line."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A stand-in for a Docker registry on loopback, from which the engine pulls without TLS."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """The ingress with the system's HAProxy, in front of a real Marathon."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

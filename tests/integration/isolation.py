@@ -1,7 +1,5 @@
 """Isolated tasks, and their control groups on this machine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A secured cluster with Docker on loopback, and a client that has only Marathon's address, the CA and a login."""
 
-from __future__ import annotations
-
 import fcntl
 import http.client
 import json

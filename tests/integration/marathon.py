@@ -1,7 +1,5 @@
 """Marathons on loopback, beside a master and an agent, asked over plain HTTP as any client would."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """Marathon's page over a real Marathon, master and agent, and the ways to find its parts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -4,8 +4,6 @@ Each agent counts as a host: its name is an address of its own, its ports are no
 ended with it as by a loss of power.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import os
@@ -176,7 +174,7 @@ def ask(port: int, path: str) -> bytes | None:
         answer = connection.getresponse()
         body = answer.read()
         return body if answer.status == 200 else None
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return None
     finally:
         connection.close()

@@ -1,7 +1,5 @@
 """Network namespaces for tests of packet filters. They have no link to this machine's own networks."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import socket

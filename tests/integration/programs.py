@@ -1,7 +1,5 @@
 """A real master and a real agent on loopback, and a plain HTTP client that drives them as any framework would."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """Restores apps from the backups that were recorded with each release."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

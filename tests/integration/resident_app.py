@@ -1,7 +1,5 @@
 """An app with a persistent volume, for a real Marathon."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.integration.marathon import Marathon

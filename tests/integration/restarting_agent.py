@@ -1,7 +1,5 @@
 """A real agent that can be killed and started again while its tasks run."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import suppress

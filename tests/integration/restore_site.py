@@ -1,7 +1,5 @@
 """A cluster of one host on loopback that can be backed up: ZooKeeper, Marathon, master, agent and sshd."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """A master, an agent and a Marathon on loopback that speak TLS only and ask for a login, as after `init`."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import secrets

@@ -1,7 +1,5 @@
 """A real master and agent that require TLS and a login."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from pathlib import Path

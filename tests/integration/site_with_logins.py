@@ -1,7 +1,5 @@
 """A real master, agent and Marathon with a login of each kind."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

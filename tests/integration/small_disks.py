@@ -1,7 +1,5 @@
 """Small file systems on loop devices."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Real sshd processes on loopback, each with its own configuration, keys and port, and users made for the test."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

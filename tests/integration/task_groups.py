@@ -1,7 +1,5 @@
 """Task groups for a real agent."""
 
-from __future__ import annotations
-
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo

@@ -1,7 +1,5 @@
 """Secrets for a task, and the places where they must not appear."""
 
-from __future__ import annotations
-
 import base64
 import json
 

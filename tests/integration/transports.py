@@ -1,7 +1,5 @@
 """Transports to a real sshd on this machine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable, Iterator

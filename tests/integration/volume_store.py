@@ -1,7 +1,5 @@
 """A cluster of one host on loopback, with a real Marathon, master, agent and sshd, and files for its volumes."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A real ZooKeeper server on loopback, from the classes that the distribution packages."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import subprocess

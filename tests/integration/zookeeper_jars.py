@@ -3,8 +3,6 @@
 They are kept in the user's cache. PySpark's archive has 280 MB, of which only a few jars stay.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """The resolvers of tasks, each as a program that looks up one name."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re

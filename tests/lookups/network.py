@@ -1,7 +1,5 @@
 """A network namespace for a test: it has port 53 to itself, and no packet can leave it."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

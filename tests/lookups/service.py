@@ -1,7 +1,5 @@
 """The names service without a Marathon, at port 53 of a private network."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Machines that can install a genuine package of Clusterd from a mirror on this machine."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

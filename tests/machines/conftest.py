@@ -1,7 +1,5 @@
 """Machines for the tests of this folder, and `mesosctl` that steers them."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Redis and PostgreSQL as apps on a machine, and clients that write to them all along."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import socket

@@ -5,8 +5,6 @@ here, so that a machine may enforce from its first boot on: setfiles(8) needs no
 key that is kept beside it. Needs root, a Docker engine, and Debian's user-mode-linux.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The kernel of User-mode Linux that the machines boot: the first `linux.uml` on PATH."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

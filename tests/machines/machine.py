@@ -4,8 +4,6 @@ Each is a process whose memory is a deleted file in /dev/shm and whose disk hold
 from within keeps the process. Needs root.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import signal

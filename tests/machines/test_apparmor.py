@@ -1,7 +1,5 @@
 """Names, VIPs and the ingress on a host where AppArmor enforces Debian's profile for unbound, which Ubuntu inherits."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

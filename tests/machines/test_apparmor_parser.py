@@ -1,7 +1,5 @@
 """Debian 12's Docker on a kernel with AppArmor, but without the package `apparmor`. The tests follow each other."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from pathlib import Path

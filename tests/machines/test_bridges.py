@@ -1,7 +1,5 @@
 """Bridged guests keep their traffic where br_netfilter is a module that only Docker loads, as on most servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 Each test continues where the one before has ended.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -3,8 +3,6 @@
 The tests build on each other: the tasks of the first are there when the hosts boot.
 """
 
-from __future__ import annotations
-
 import json
 import urllib.request
 from pathlib import Path

@@ -3,8 +3,6 @@
 The tests build on each other: each leaves its mode to the next.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

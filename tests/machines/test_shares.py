@@ -4,8 +4,6 @@ Only the agent runs on the machine, from this checkout: a bootstrap would take m
 run here. The tests build on each other.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

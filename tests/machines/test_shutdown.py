@@ -3,8 +3,6 @@
 `pytest -s` prints the writes that were lost, and how the tasks have ended.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections import Counter

@@ -3,8 +3,6 @@
 The calls of the v1 APIs need no filter: `test_protocol_definitions.py` holds ours equal to the published ones.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Adds to `released.txt` what the present code offers, prints the new lines, and drops what the changelog removes."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import tempfile

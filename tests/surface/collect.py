@@ -1,7 +1,5 @@
 """Reads the surface off the present code, each name as a line `KIND NAME…`."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import pkgutil

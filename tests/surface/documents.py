@@ -1,7 +1,5 @@
 """The fields of the commands' JSON documents, collected by running every such command on a lab of one host."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 Those of problems are declared. The others are recognised by the names of classes and constants, so that code can move.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The names in `released.txt`, and those that the changelog removes from them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

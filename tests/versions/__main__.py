@@ -1,7 +1,5 @@
 """`python -m tests.versions SYSTEM ARGUMENT…` runs pytest in one system. Alone, it prints the versions of all."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

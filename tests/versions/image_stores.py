@@ -3,8 +3,6 @@
 `test_versions.py` runs this module in the system that has the newest Docker.
 """
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

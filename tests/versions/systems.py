@@ -4,8 +4,6 @@ mmdebstrap makes them from this machine's source of Debian's packages. They are 
 recipe changes; delete one to get its release's latest packages. Needs root.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os

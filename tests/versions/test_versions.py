@@ -1,7 +1,5 @@
 """The matrix: each subject in each system. Select with `-k`, as in `-k "acme and unstable"`."""
 
-from __future__ import annotations
-
 import re
 import sys
 

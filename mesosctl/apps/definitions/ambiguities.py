@@ -4,8 +4,6 @@ Text that is very likely misread is an error, and the message has the line to wr
 reads it gets a warning.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

@@ -7,8 +7,6 @@ strings, because JSON has none.
 Throughout this module, `name` is the file's name as it appears in messages.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -144,7 +142,7 @@ class _Converter:
         tag = TAG_PREFIX + kind
         try:
             value: float = _YAML_TYPES.yaml_constructors[tag](_YAML_TYPES, yaml.ScalarNode(tag, scalar.text))
-        except (ValueError, LookupError):
+        except ValueError, LookupError:
             self._report.add_error(scalar.mark, f"{place} is {scalar.text!r}, which is not a valid {kind}")
             return None
 

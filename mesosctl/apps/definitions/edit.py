@@ -4,8 +4,6 @@ A change is either a file with a definition, or an *assignment*: `KEY=VALUE` set
 is a dotted path into the JSON, such as `env.DEBUG` or `container.portMappings.0.hostPort`.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import re

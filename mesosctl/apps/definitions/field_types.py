@@ -1,8 +1,10 @@
 """Tells which type Marathon expects at a place in a file with definitions."""
 
-from __future__ import annotations
-
 from functools import cache
+
+lazy import msgspec.inspect as types
+
+lazy from mesosctl.apps.definitions.forms import get_form, list_alternatives
 
 FieldPath = tuple[str, ...]
 """The keys that lead from the top of a document to a value. List indexes are left out."""
@@ -19,10 +21,6 @@ def is_definition(path: FieldPath) -> bool:
 @cache
 def find_field_types(path: FieldPath) -> frozenset[type]:
     """Return which of `str`, `int`, `float` and `bool` the field accepts. The set is empty for an unknown field."""
-    # Imported here, because the model is slow to load, and most files never need it.
-    import msgspec.inspect as types
-
-    from mesosctl.apps.definitions.forms import get_form, list_alternatives
 
     def unwrap(value_type: types.Type) -> list[types.Type]:
         """Return the alternatives of a type, with each list replaced by the alternatives of its items."""

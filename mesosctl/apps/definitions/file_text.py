@@ -8,8 +8,6 @@ position.
 by ordinary spaces. This module parses both versions of the text to tell whether an invisible character matters.
 """
 
-from __future__ import annotations
-
 import re
 from itertools import islice
 from typing import Any

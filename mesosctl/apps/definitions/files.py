@@ -11,8 +11,6 @@ A file may also be an *export*: the output of `app list` or `app show`, or a res
 pods and groups.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
@@ -28,6 +26,7 @@ from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.errors import UsageError
 from mesosctl.settings.yaml_parser import MAX_SIZE
+lazy from mesosctl.shared.marathon_model import make_absolute
 
 Json = dict[str, Any]
 Kind = Literal["app", "pod", "group"]
@@ -236,9 +235,6 @@ def list_group_members(group: Json) -> list[Definition]:
 
 def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
     """Return the absolute id and the JSON of each app in a group and its subgroups. `base` is the parent's id."""
-    # This is imported here, because the module is slow to load and only groups need it.
-    from mesosctl.shared.marathon_model import make_absolute
-
     base = make_absolute(str(group.get("id") or ""), base)
     direct_apps = [(make_absolute(str(app.get("id") or ""), base), app) for app in _filter_objects(group.get("apps"))]
     subgroups = _filter_objects(group.get("groups"))
@@ -248,8 +244,6 @@ def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
 
 def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
     """Yield a definition and everything in it, as `Definition.members` describes. `base` is the parent's id."""
-    from mesosctl.shared.marathon_model import make_absolute
-
     id = make_absolute(str(body.get("id") or ""), base)
     if kind != "group":
         # `Definition.kind` recognizes a pod by `containers`, so add that field if a group's pod lacks it.

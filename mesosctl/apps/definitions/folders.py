@@ -1,7 +1,5 @@
 """Lists the files with definitions in the folders that a user has passed to a command."""
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Such a file would otherwise fail only because it has no id. The error raised her
 write instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.errors import UsageError

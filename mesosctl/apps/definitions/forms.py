@@ -1,7 +1,5 @@
 """Finds the type of each field in the structs that Marathon parses definitions into, and puts types into words."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 from typing import Literal

@@ -5,8 +5,6 @@ An app has `cmd`, `cpus` and `env` at its top level. A job has them under `run`,
 error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ Job ids use dots, as in `shop.dump`, whereas app ids use slashes. `files.read` r
 out the jobs and normalizes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

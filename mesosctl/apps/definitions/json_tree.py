@@ -1,7 +1,5 @@
 """Parses the JSON of a file with definitions into the same nodes as YAML becomes, and explains its syntax errors."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 

@@ -5,8 +5,6 @@ limited as in an inventory. Each limit is well above what Marathon accepts: 1 Mi
 a request, and 20,000 apps.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ A temporary job has a random id, and a label that makes Marathon remove it if me
 Some accounts may deploy only to certain groups. Throughout, `own_groups` are those groups, or None for an admin.
 """
 
-from __future__ import annotations
-
 import posixpath
 import secrets
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 Messages end up in the logs of pipelines, so a suggestion never shows a value that looks like a password.
 """
 
-from __future__ import annotations
-
 import json
 import re
 

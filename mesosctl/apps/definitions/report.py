@@ -1,7 +1,5 @@
 """Collects the errors and warnings about the text of one file with definitions."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from functools import cached_property
 

@@ -5,8 +5,6 @@ read a stored secret back to find such a mistake, so this module must notice it.
 value.
 """
 
-from __future__ import annotations
-
 import codecs
 from collections.abc import Iterator
 from typing import BinaryIO, NamedTuple

@@ -4,24 +4,18 @@ Placeholders are replaced inside values that are already parsed, and what was fi
 value of `--var` can change the structure of a file.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
 from collections.abc import Iterable, Mapping
-from types import MappingProxyType
-from typing import TYPE_CHECKING
 
 from mesosctl.apps.definitions.field_types import FieldPath, find_field_types
 from mesosctl.errors import UsageError
-
-if TYPE_CHECKING:
-    from mesosctl.apps.definitions.report import FileReport
-    from mesosctl.settings.nodes import Scalar
+lazy from mesosctl.apps.definitions.report import FileReport
+lazy from mesosctl.settings.nodes import Scalar
 
 Variables = Mapping[str, str]
-NO_VARIABLES: Variables = MappingProxyType({})
+NO_VARIABLES: Variables = frozendict()
 PLACEHOLDER_START = "${var."
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_-]*"

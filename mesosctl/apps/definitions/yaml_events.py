@@ -1,7 +1,5 @@
 """Runs the YAML parser over the text of a file with definitions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any

@@ -4,8 +4,6 @@ Such a file may do three things that an inventory may not: have several document
 JSON's types, such as `!!int`.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

@@ -1,7 +1,5 @@
 """Works out on the client what Apache Marathon does not report: an app's symptoms, and which instances work."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any

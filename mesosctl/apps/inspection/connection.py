@@ -5,28 +5,31 @@ inventory. If there is no inventory either, the command uses the local test clus
 is running. `ClusterConnection` also provides clients for the Mesos master and the agents of the same cluster.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import shlex
 
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inventory.find import find_inventory, find_marathon, refuse_misnamed_inventory
 from mesosctl.support.frozen import frozen
 from mesosctl.support.releases import OLDEST_RELEASE, is_too_old
-
-if TYPE_CHECKING:
-    from mesosctl.apps.inspection.logs import TaskLogs
-    from mesosctl.clients.master import Master
-    from mesosctl.clients.sandbox import Agents
-    from mesosctl.clients.state import Instance
-    from mesosctl.model import DeclaredCluster
-    from mesosctl.transport.http.client import HttpClient, Login
+lazy from mesosctl.apps.inspection.logs import TaskLogs
+lazy from mesosctl.clients import endpoints, master, sandbox
+lazy from mesosctl.clients.sandbox import AGENT_PORT
+lazy from mesosctl.clients.state import Instance
+lazy from mesosctl.engine.catch_up import catch_up, separate_state_folder
+lazy from mesosctl.engine.renamed_cluster import follow_renaming
+lazy from mesosctl.inventory import load
+lazy from mesosctl.model import DeclaredCluster, Role
+lazy from mesosctl.model.state import ClusterState
+lazy from mesosctl.settings.references import read_secret_reference
+lazy from mesosctl.tasks.common import endpoint
+lazy from mesosctl.transport.http.client import HttpClient, Login
 
 PASSWORD_VARIABLE = "MESOSCTL_PASSWORD"
 
@@ -110,8 +113,6 @@ class ClusterConnection(ClusterApis):
         """
         if self._url and not self._via_ssh:
             return None
-        from mesosctl.inventory.load import load_inventory
-        from mesosctl.model.state import ClusterState
 
         try:
             path = find_inventory(self._selection.inventory)
@@ -125,7 +126,7 @@ class ClusterConnection(ClusterApis):
                 "If you have no cluster yet, start one on this machine: mesosctl dev --detach",
             ) from None
 
-        cluster = load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
+        cluster = load.load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
         # Fetch the cluster's passwords and certificates if this machine has none. Also fetch them during a rotation.
         # Outside a rotation, an outdated copy causes a TLS error, which triggers `_reconnect_with_new_secrets`. During
         # a rotation there is no such error, because the old CA stays valid, but the password may already have changed.
@@ -147,14 +148,10 @@ class ClusterConnection(ClusterApis):
         Only the first call fetches anything, and later calls return the same cluster. Nothing is fetched if the cluster
         is not secured, or if the user has supplied the CA with `--ca-file`.
         """
-        from mesosctl.engine.catch_up import catch_up, separate_state_folder
-        from mesosctl.engine.renamed_cluster import follow_renaming
-        from mesosctl.inventory.load import load_inventory
-
         if self._ca_file or not cluster.vault:
             return cluster
 
-        reload = functools.partial(load_inventory, cluster.path, require_secrets=self._via_ssh, uses_proxy=False)
+        reload = functools.partial(load.load_inventory, cluster.path, require_secrets=self._via_ssh, uses_proxy=False)
         # Several threads may get here at once, because the agents are contacted in parallel.
         with self._refresh_lock:
             if not self._refreshed_cluster:
@@ -177,8 +174,6 @@ class ClusterConnection(ClusterApis):
         secrets that were used so far. The new client trusts the new CA. It also uses the new password, unless the
         credentials came from `--user`.
         """
-        from mesosctl.clients import endpoints
-
         current = self._refresh_secrets(former)
         if endpoints.get_ca_certificates(current) == endpoints.get_ca_certificates(former):
             return None
@@ -261,8 +256,6 @@ class ClusterConnection(ClusterApis):
 
         The line includes the options that select this cluster, so the user can paste it and reach the same cluster.
         """
-        import shlex
-
         return f"mesosctl {group} {words} {shlex.join(self._selection.to_arguments())}".rstrip()
 
     def list_ids(self) -> list[str]:
@@ -277,7 +270,6 @@ class ClusterConnection(ClusterApis):
         name, _, port = address.rpartition(":")
         if not self.cluster or not self.cluster.has_host(name):
             return address
-        from mesosctl.tasks.common import endpoint
 
         return endpoint(self.cluster.host(name).address, int(port))
 
@@ -298,17 +290,12 @@ class ClusterConnection(ClusterApis):
 
     def open_logs(self, agent_user: str | None = None) -> TaskLogs:
         """Return a reader for the output of tasks. `agent_user` is the login given with `--agent-user`."""
-        from mesosctl.apps.inspection.logs import TaskLogs
-
         return TaskLogs(
             self.marathon, functools.cache(lambda: self.open_agents(agent_user)), direct=agent_user is not None
         )
 
-    def open_agents(self, user: str | None) -> Agents:
+    def open_agents(self, user: str | None) -> sandbox.Agents:
         """Return a client that reads sandboxes directly from the agents. `user` is the value of `--agent-user`."""
-        from mesosctl.clients import endpoints
-        from mesosctl.clients.sandbox import AGENT_PORT, Agents
-
         login = self._resolve_login(user, "the agents") if user is not None else None
         marathons_master = self.marathon.master_url()
         masters = [marathons_master] if marathons_master else []
@@ -322,33 +309,27 @@ class ClusterConnection(ClusterApis):
                 return self._connect_to_server(url, endpoints.find_agent_login(self.cluster, url))
             return self._connect_to_server(url, login)
 
-        return Agents(connect, masters, agent_port=port)
+        return sandbox.Agents(connect, masters, agent_port=port)
 
     @property
     def has_marathon(self) -> bool:
-        from mesosctl.model import Role
-
         return not self.cluster or bool(self._url or self.cluster.with_role(Role.MARATHON))
 
     @functools.cached_property
-    def mesos(self) -> Master:
+    def mesos(self) -> master.Master:
         """A client for the leading Mesos master. Raises MesosctlError.
 
         The masters' addresses come from the inventory, or else from Marathon.
         """
-        from mesosctl.clients.master import Master
-
         if self.cluster and not self._user:
             return self.master()
         fix = "--user needs a user that the masters know too; if Marathon has TLS, they must have it as well"
-        return Master(lambda url: self._connect_to_server(url, self._mesos_login), self._masters, fix)
+        return master.Master(lambda url: self._connect_to_server(url, self._mesos_login), self._masters, fix)
 
     @functools.cached_property
     def _masters(self) -> list[str]:
         """The URLs of the masters, from the inventory or else from Marathon."""
         if self.cluster:
-            from mesosctl.clients import endpoints
-
             return endpoints.list_master_urls(self.cluster)
         if url := self.marathon.master_url():
             return [url]
@@ -359,9 +340,6 @@ class ClusterConnection(ClusterApis):
     def _mesos_login(self) -> Login | None:
         """The credentials for the master. They come from the inventory, or else are the same as for Marathon."""
         if self.cluster and not self._user:
-            from mesosctl.clients import endpoints
-            from mesosctl.model import Role
-
             return endpoints.find_login(self.cluster, Role.MASTER)
         # If Marathon uses TLS and the master does not, send no password, because it would travel in clear text.
         loses_tls = self.has_marathon and self.marathon.url.startswith("https:") and "http://" in self._masters[0]
@@ -380,8 +358,6 @@ class ClusterConnection(ClusterApis):
         The requests go through the master if the master can forward them without revealing our password. Otherwise they
         go directly to the agent. They always go directly if `user`, the value of `--agent-user`, is given.
         """
-        from mesosctl.clients import endpoints
-
         if user is None and not self.master_forwards_password() and self.mesos.forwards_to_agents():
             url, login = f"{self.mesos.leader().url}/page/agents/{instance.agent}", self._mesos_login
         else:
@@ -402,12 +378,9 @@ class ClusterConnection(ClusterApis):
 
     def _resolve_login(self, user: str, server: str) -> Login:
         """Return the credentials for `NAME` or `NAME:SECRET`, asking for the password if needed. Raises UsageError."""
-        from mesosctl.transport.http.client import Login
-
         name, _, reference = user.partition(":")
         if not reference:
             return Login(name, self._ask_password(name, server))
-        from mesosctl.settings.references import read_secret_reference
 
         return Login(name, read_secret_reference(reference).reveal())
 

@@ -4,8 +4,6 @@ While a deployment runs, it locks the apps and pods that it changes. Marathon ac
 with `force`. Commands such as `mesosctl app destroy` use this module to plan such a change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from mesosctl.apps.inspection.waiting import fetch_app_states

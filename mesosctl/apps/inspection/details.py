@@ -1,7 +1,5 @@
 """Gathers what `mesosctl app show` prints about one app or pod, or about one of its stored versions."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.apps.inspection.access import AppAccess, fetch_app_access

@@ -11,8 +11,6 @@ If the argument `replaces_definition` is true, an update replaces the whole defi
 defaults. Otherwise omitted fields keep their values.
 """
 
-from __future__ import annotations
-
 import difflib
 import json
 import re

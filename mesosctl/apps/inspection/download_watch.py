@@ -1,7 +1,5 @@
 """Notices whether the downloads that starting instances wait for are making progress."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from mesosctl.clients.state import AppState

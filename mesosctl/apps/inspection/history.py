@@ -6,8 +6,6 @@ works out what each version changed, who made the change, and whether the versio
 version that a rollback should return to.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import pairwise, zip_longest

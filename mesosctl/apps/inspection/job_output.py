@@ -3,8 +3,6 @@
 The output is polled from Marathon, and handed to a callback. The `job` commands use this module.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Iterable, Iterator

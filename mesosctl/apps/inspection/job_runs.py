@@ -4,8 +4,6 @@ A run is "missed" if it did not start at its scheduled time. Marathon reports a 
 missed runs separately. This module merges them into one list of `ListedRun`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 

@@ -9,8 +9,6 @@ app's "symptoms": signs of trouble such as repeated crashes. That is the case fo
 release is over, and with Apache Marathon.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 

@@ -11,8 +11,6 @@ label tells mesosctl to put the kept sizes into the definition.
 This module builds such definitions, and the messages about them.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from mesosctl.clients import specs

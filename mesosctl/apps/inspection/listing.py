@@ -1,7 +1,5 @@
 """Fetches the apps and pods that `mesosctl app list` shows, each with its state and a summary of its definition."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from mesosctl.apps.inspection.connection import ClusterConnection

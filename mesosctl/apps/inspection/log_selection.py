@@ -1,14 +1,11 @@
 """Applies `--since`, `--until` and `--timestamps` to the logs of apps and jobs."""
 
-from __future__ import annotations
-
 import heapq
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from itertools import chain
-from typing import TypeVar
 
 from mesosctl.clients.log_reader import GAP, ROTATED_AWAY, LogText
 from mesosctl.errors import UsageError
@@ -17,8 +14,6 @@ from mesosctl.shared.marathon_model.answers.task_output import without_chatter
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import prefix_lines
 from mesosctl.transport.http import server_time
-
-Item = TypeVar("Item")
 
 UNKNOWN_TIME = "some lines have no recorded time, so they are shown for any period, and may be out of order"
 ROUGH_TIME = "some lines have only a rough time (~), so they may be out of order, or from outside the period"
@@ -55,7 +50,7 @@ class LogSelection:
             raise UsageError("--since is later than --until", fix="write, for example: --since 1h --until 30m")
         return Period(since, until)
 
-    def merge(self, logs: Iterable[Iterable[tuple[Mark, Item]]]) -> Iterator[Item]:
+    def merge[Item](self, logs: Iterable[Iterable[tuple[Mark, Item]]]) -> Iterator[Item]:
         """Yield the items of all logs, merged by time if times were asked for. Unknown times come first."""
 
         def get_time(entry: tuple[Mark, Item]) -> int:

@@ -5,8 +5,6 @@ id. `logs.py` finds the sources and reads single files. This module chooses whic
 up tasks that start later.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections import Counter

@@ -5,8 +5,6 @@ is read through Marathon, so that a user needs only Marathon's address and crede
 from the task's sandbox on the agent.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Finds the app or pod that a user has named in a command, and suggests similar ids if it does not exist."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

@@ -5,14 +5,12 @@ come from the Mesos master. The inventory and Marathon add details, if they are 
 and memory and disk in MB. None means that a value is unknown.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.clients import statistics
@@ -24,7 +22,6 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.support.text import host_list
 
-Row = TypeVar("Row", "AgentOverview", "TaskOverview")
 RESOURCES = ("cpus", "mem", "disk")
 _MEASURED = {"cpus": ("cpus", 1), "mem": ("mem_bytes", 2**20), "disk": ("disk_bytes", 2**20)}
 """For each resource, its field in an agent's `/monitor/usage`, and the divisor that converts it to our unit."""
@@ -322,7 +319,7 @@ def filter_tasks(
             yield task
 
 
-def sort_rows(rows: Iterable[Row], key: str) -> list[Row]:
+def sort_rows[Row: (AgentOverview, TaskOverview)](rows: Iterable[Row], key: str) -> list[Row]:
     """Return the rows sorted by the column `key`, and then by host.
 
     A resource column is sorted by usage and then by allocation, the largest first. The column `tasks` puts the agent

@@ -4,8 +4,6 @@ While a volume is being moved to another agent, it exists on both agents. The in
 other is called a "spare".
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import StrEnum
 

@@ -4,8 +4,6 @@
 each poll, so that the caller can show the progress. It raises `DeploymentError` if the `WaitGoal` is not reached.
 """
 
-from __future__ import annotations
-
 import math
 import posixpath
 import time

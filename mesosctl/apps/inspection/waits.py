@@ -1,7 +1,5 @@
 """Says what each app of a deployment is waiting for, and how long the command will wait for that."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 

@@ -3,8 +3,6 @@
 This module also decides which of the two servers gets the request, and whether the request may change the cluster.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

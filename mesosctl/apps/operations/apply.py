@@ -5,8 +5,6 @@ the command stores the jobs. With `--prune`, it finally destroys the apps and po
 only within the given groups. With `--with-jobs`, it destroys such jobs too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

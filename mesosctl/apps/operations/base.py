@@ -5,11 +5,8 @@ operation neither prints nor asks anything. Its plan, its events and its outcome
 the user.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.errors import MesosctlError
@@ -36,12 +33,7 @@ class MarathonPlan:
     """
 
 
-P = TypeVar("P", bound=MarathonPlan)
-E = TypeVar("E")
-R = TypeVar("R")
-
-
-class MarathonOperation(ABC, Generic[P, E, R]):
+class MarathonOperation[P: MarathonPlan, E, R](ABC):
     """One command's change. `P`, `E` and `R` are the types of its plan, its events and its outcome."""
 
     @abstractmethod

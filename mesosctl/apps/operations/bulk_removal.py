@@ -1,7 +1,5 @@
 """Destroys several apps, pods or groups in one deployment, for `app destroy` and `app apply --prune`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from mesosctl.apps.operations.events import Reached
@@ -28,7 +26,7 @@ def try_to_destroy_together(
             apps = [change.id for change in changes if not specs.is_pod(change.before)]
             pods = [change.id for change in changes if specs.is_pod(change.before)]
             deployment = marathon.destroy_many(apps=apps, pods=pods, force=force)
-    except (NotFound, NoSuchMethod):
+    except NotFound, NoSuchMethod:
         return False
 
     tracker.follow(ids, deployment, f"destroy {list_some(groups or ids, 'in all')}", Reached.DESTROYED)

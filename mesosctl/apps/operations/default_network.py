@@ -4,8 +4,6 @@ Marathon would put such an app on the host's network and drop the mappings. Its 
 mesosctl adds the network before it sends the definition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

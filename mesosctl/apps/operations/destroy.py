@@ -1,7 +1,5 @@
 """Implements `mesosctl app destroy`, which stops and deletes apps, pods or whole groups."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

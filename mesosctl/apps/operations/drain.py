@@ -8,8 +8,6 @@ The original instance counts are saved in a file on the machine that runs mesosc
 resumed or undone.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -406,7 +404,7 @@ def _read_saved_counts(path: Path) -> dict[str, tuple[int, int]]:
     """Return the original and the temporary instance count of each app that a drain has scaled up."""
     try:
         counts = json.loads(path.read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     # An entry is normally a pair. An entry that is a single number is the original count. For its temporary count,
     # assume the highest possible value: a drain at most doubles an app's instances.

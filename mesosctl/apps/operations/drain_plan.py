@@ -4,8 +4,6 @@ This module simulates Marathon's placement with `predict_fits`, and changes noth
 `drain.py` carries out the plan. A "workload" is an app or a pod. "Room" means free resources.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

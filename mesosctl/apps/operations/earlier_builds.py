@@ -3,8 +3,6 @@
 A restart pulls such an image again, so the restart is a release that can be rolled back.
 """
 
-from __future__ import annotations
-
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import ROLLBACK_CHECK, Deployment, MarathonClient

@@ -3,8 +3,6 @@
 Operations print nothing themselves. The CLI turns these events into progress output.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from enum import StrEnum
 

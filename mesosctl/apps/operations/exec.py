@@ -4,8 +4,6 @@ The command normally goes through the API of the task's Mesos agent. If the clus
 Docker tasks, the command goes over SSH to the Docker engine on the agent's host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 
@@ -26,6 +24,12 @@ from mesosctl.clients.task_session import (
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.clients.docker_session import DockerSession
+lazy from mesosctl.engine import command
+lazy from mesosctl.inventory.resolve import resolve_cluster
+lazy from mesosctl.tasks.common import agent_hostname
+lazy from mesosctl.tasks.mesos.flags import agent_flags
+lazy from mesosctl.transport.pool import open_transport
 
 __all__ = ["SHELL", "CannotRunError", "ExecTarget", "find_exec_target"]
 
@@ -83,14 +87,6 @@ def _make_ssh_opener(
     cluster: DeclaredCluster, hostname: str, container: ContainerId
 ) -> Callable[[], AttachableSession]:
     """Return a function that opens a session over SSH, through the Docker engine on an agent's host."""
-    # These imports are local, so that the usual path through the agent's API does not have to load them.
-    from mesosctl.clients.docker_session import DockerSession
-    from mesosctl.engine.command import PATH
-    from mesosctl.inventory.resolve import resolve_cluster
-    from mesosctl.tasks.common import agent_hostname
-    from mesosctl.tasks.mesos.flags import agent_flags
-    from mesosctl.transport.pool import open_transport
-
     host = next((host for host in cluster.with_role(Role.AGENT) if agent_hostname(cluster, host) == hostname), None)
     if host is None:
         raise SessionError(
@@ -102,5 +98,5 @@ def _make_ssh_opener(
     flags = agent_flags(resolve_cluster(cluster), host)
     socket = flags.get("docker_socket", "/var/run/docker.sock")
     # The command line that runs the Docker client on the host, with the same program and socket that the agent uses.
-    docker = ["env", f"PATH={PATH}", flags.get("docker", "docker"), "--host", f"unix://{socket}"]
+    docker = ["env", f"PATH={command.PATH}", flags.get("docker", "docker"), "--host", f"unix://{socket}"]
     return lambda: DockerSession(open_transport(cluster), host, f"mesos-{container['value']}", docker=docker)

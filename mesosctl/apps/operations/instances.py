@@ -1,7 +1,5 @@
 """Implements `mesosctl app kill` and `app wait`, which act on an app's instances and leave its definition unchanged."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Jobs are not in Marathon's tree of groups, so they survive the removal of their group unless they are destroyed too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 The job is either already stored in Marathon, or is a temporary job that is created to run a command or an image once.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Implements `mesosctl job stop`, which ends the active runs of a job, and keeps the job and its schedule."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress

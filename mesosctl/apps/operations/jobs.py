@@ -5,8 +5,6 @@ Marathon for a dry run, whose result is a `Verdict`. The verdict's `refusals` al
 are settings that are probably wrong, and stop the command unless the user passes `--accept CODE`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import Literal
 

@@ -4,12 +4,9 @@ A plan lists a `SpecChange` for each app or pod. The plan also carries a `Verdic
 dry run of the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import field, replace
 from enum import StrEnum
-from typing import TypeVar
 
 from mesosctl.apps.inspection import deployments
 from mesosctl.apps.inspection.connection import ClusterConnection
@@ -118,10 +115,7 @@ class AppsPlan(MarathonPlan):
         return [change for change in self.changes if change.kind in kinds]
 
 
-AnyPlan = TypeVar("AnyPlan", bound=AppsPlan)
-
-
-def add_verdict(
+def add_verdict[AnyPlan: AppsPlan](
     plan: AnyPlan,
     connection: ClusterConnection,
     change: Change,

@@ -5,11 +5,8 @@ validate the changes in a dry run, whose result is a `Verdict`. It also divides 
 one after another so that dependencies come first. `release.py` carries out the plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import field, replace
-from typing import TypeVar
 
 from msgspec import structs
 
@@ -135,10 +132,7 @@ def plan_creation(member: Definition) -> SpecChange:
     )
 
 
-AnyRelease = TypeVar("AnyRelease", bound=ReleasePlan)
-
-
-def complete_plan(
+def complete_plan[AnyRelease: ReleasePlan](
     plan: AnyRelease,
     tree: DesiredTree,
     connection: ClusterConnection,

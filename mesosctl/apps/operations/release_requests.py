@@ -15,11 +15,9 @@ it up. Cancelling that deployment returns the app to zero instances, and keeps i
 and has a label that tells the next release to start it again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from mesosctl.apps.inspection.diff import list_differences
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes
@@ -41,7 +39,6 @@ from mesosctl.transport import TransportError
 LEADER_SECONDS = 60.0
 """How long a rollback waits for Marathon to respond again, for example while it elects a leader."""
 
-Answer = TypeVar("Answer")
 Sent = tuple[Deployment, Sequence[SpecChange]]
 """A deployment that has been started, and the changes that it carries out."""
 
@@ -319,7 +316,7 @@ class ReleaseRequests:
         return specs.with_instances(last_good, specs.instances_of(present if was_scaled else change.before))
 
 
-def retry_while_unavailable(request: Callable[[], Answer]) -> Answer:
+def retry_while_unavailable[Answer](request: Callable[[], Answer]) -> Answer:
     """Call `request`, a step of a rollback, and retry while Marathon is unreachable or is electing a leader.
 
     Raises MesosctlError if it still fails after `LEADER_SECONDS`.

@@ -3,8 +3,6 @@
 This is the last step of `mesosctl restore` (`operations/recovery/restore.py`).
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 

@@ -4,8 +4,6 @@ A rollback deploys an earlier version of an app or pod from Marathon's history. 
 progress, and normally undoes it. Each operation has a `plan`, which only reads, and an `apply`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

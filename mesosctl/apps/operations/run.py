@@ -5,8 +5,6 @@ waits until the app is ready. `app apply` uses the same code for planning (`rele
 (`release.py`).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -8,8 +8,6 @@ two conditions. The new value must have been the release's only change, as in `a
 with the new value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from enum import StrEnum
 
@@ -120,7 +118,7 @@ class SecretUndo:
 
         try:
             client.roll_back(secret)
-        except (Exists, NotFound):
+        except Exists, NotFound:
             # Someone else has set or removed the secret since the release began.
             return SecretRollback(name=secret.name, fate=SecretFate.SUPERSEDED, apps=apps)
         return SecretRollback(name=secret.name, fate=SecretFate.RESTORED, apps=apps)

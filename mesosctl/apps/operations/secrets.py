@@ -4,8 +4,6 @@ Each operation has a `plan`, which only reads, and an `apply`. `plan` already ra
 raise, so that a dry run reports them too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Literal, Never
 

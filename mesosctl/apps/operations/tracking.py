@@ -6,8 +6,6 @@ A "release" is a deployment that starts new code or configuration. Marathon judg
 command has asked for that. A `FailureDetector` examines each snapshot, and ends the wait once the release has failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 

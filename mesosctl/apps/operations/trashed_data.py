@@ -12,8 +12,6 @@ reserved on the right agents before the app is scaled up. A placement constraint
 agents, but would keep the volumes from ever moving.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

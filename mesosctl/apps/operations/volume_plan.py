@@ -8,8 +8,6 @@ until the obstacle is removed. `operations/storage/volume_moves.py` carries out 
 The parameter `hostnames` identifies the leaving agent, which may be known under several names.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Defines the `mesosctl keys` commands, which manage the SSH keys that mesosctl creates for a cluster."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -7,8 +7,6 @@ The command does one of three things (`SecureChange`):
 - BOOTSTRAP: the inventory already has `secure: true`, so only apply the inventory, like `mesosctl bootstrap`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from pathlib import Path
 

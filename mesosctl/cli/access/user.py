@@ -4,8 +4,6 @@ An account is valid for Marathon, the masters and the web UI of a secured cluste
 "login". Its *level* (admin, deploy or read) decides what the account may do.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ The module of each subcommand is imported only when that command is run. Startup
 commands such as `app list` in loops.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Iterator, Mapping
 

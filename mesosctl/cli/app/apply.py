@@ -3,8 +3,6 @@
 If the new versions do not work, the change is rolled back. The work is done in `apps/operations/apply.py`.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.definitions.variables import Variables

@@ -1,7 +1,5 @@
 """Defines `mesosctl app update`, `scale`, `restart` and `kill`, which change existing apps or pods, and `app wait`."""
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.definitions.variables import Variables

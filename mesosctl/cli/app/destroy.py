@@ -3,8 +3,6 @@
 This module only parses arguments and prints the plan. The work is done in `apps/operations/destroy.py`.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.inspection.connection import ClusterConnection

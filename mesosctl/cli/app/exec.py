@@ -3,8 +3,6 @@
 `apps/operations/exec.py` chooses the instance, and `terminal.py` connects the command to this process's streams.
 """
 
-from __future__ import annotations
-
 import shlex
 
 import click

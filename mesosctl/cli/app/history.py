@@ -4,11 +4,8 @@ The command prints two tables. The first shows who changed what in each version,
 as crashes. The data come from `apps/inspection/history.py`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 import click
 
@@ -19,10 +16,7 @@ from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.output.times import format_age
 from mesosctl.cli.screen import echo, render
-
-if TYPE_CHECKING:
-    from mesosctl.clients.answers import EventAnswer
-
+lazy from mesosctl.clients.answers import EventAnswer
 
 MAX_LINES_PER_VERSION = 5
 """The maximum number of lines that the table uses for the changed fields of one version."""

@@ -4,8 +4,6 @@ With `--output json` or `yaml`, the output has two lists. `apps` has the apps as
 Marathon's status of each pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click

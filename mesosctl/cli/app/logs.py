@@ -4,8 +4,6 @@
 confused, each line gets a coloured label that names its instance.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 

@@ -5,12 +5,10 @@ Three decorators build on each other. `waiting_options` is for any command that 
 deployment that starts new instances, and fails if they do not work.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from itertools import pairwise
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -18,8 +16,6 @@ from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.cli.common import dry_run_option, mark_default_timeout, quiet_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.screen import echo
-
-Function = TypeVar("Function", bound=Callable[..., Any])
 
 _DEFAULTS = WaitOptions()
 F_BEFORE_FILE_KEY = "mesosctl.f_before_file"
@@ -96,7 +92,7 @@ def _warn_of_ignored_rollback() -> None:
         echo("warning: --rollback has no effect with --no-wait, so a failed release will stay in place", err=True)
 
 
-def waiting_options(function: Function) -> Function:
+def waiting_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add --timeout, --quiet and the options that select a Marathon.
 
     The command gets them as `options: WaitOptions`, `quiet` and `connection`. If `deployment_options` or
@@ -116,12 +112,12 @@ def waiting_options(function: Function) -> Function:
     return decorated
 
 
-def deployment_options(function: Function) -> Function:
+def deployment_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add `waiting_options`, --wait/--no-wait and --dry-run. The command also gets `dry_run`."""
     return dry_run_option(_wait_option(waiting_options(function)))
 
 
-def release_options(function: Function) -> Function:
+def release_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add `deployment_options`, --patience and --stable. The last two decide when a release has failed or succeeded."""
     decorated: Function = _patience_option(stable_option(deployment_options(function)))
     return decorated

@@ -5,8 +5,6 @@ command that prints the plan and the result. If a view's `show_change` returns T
 consequences that Marathon predicts for the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import click

@@ -3,8 +3,6 @@
 This module only parses arguments and prints the plan and the result. The work is done in `apps/operations/run.py`.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.definitions.variables import Variables

@@ -7,8 +7,6 @@ The data come from `apps/inspection/details.py`. With `--output json` or `yaml`,
 - with `--version all`: {"versions": [the names of the versions, newest first]}
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.inspection.connection import ClusterConnection

@@ -4,8 +4,6 @@
 (`clients/task_session.py`), and prints the command's output.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import signal
@@ -16,11 +14,9 @@ import tty
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from mesosctl.clients.task_session import AttachableSession, Input, Size
-
+lazy from mesosctl.clients.task_session import AttachableSession, Input, Size
 
 _STDIN, _STDOUT, _STDERR = 0, 1, 2
 _CHUNK_BYTES = 2**16

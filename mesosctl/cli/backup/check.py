@@ -1,7 +1,5 @@
 """The option `backup --check`, which verifies a backup file without an inventory or a cluster."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from pathlib import Path

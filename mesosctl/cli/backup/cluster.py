@@ -3,8 +3,6 @@
 The work is done in `operations/backup/` and `operations/recovery/`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import asdict, dataclass

@@ -4,13 +4,11 @@ These commands are `backup`, `restore`, `state export` and `state import`. In th
 `--output json` prints.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import msgspec
@@ -27,14 +25,14 @@ from mesosctl.operations.backup import contents, generations, previous, sealed
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.saving import BackupWritten, SavePlan, follow_link
 from mesosctl.support.text import list_some, plural, printable
+lazy from mesosctl.operations.backup import instances, trees
+lazy from mesosctl.settings.references import read_secret_reference
 
-Function = TypeVar("Function", bound=Callable[..., Any])
-S = TypeVar("S", bound=SavePlan)
 MIN_PASSPHRASE_LENGTH = 8
 """The minimum number of characters in a new passphrase."""
 
 
-def file_options(function: Function) -> Function:
+def file_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add FILE, --passphrase, --dry-run and --yes. The command gets `file`, `passphrase`, `dry_run` and `yes`."""
     file = click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
     passphrase = click.option(
@@ -90,14 +88,11 @@ def contents_document(file: Path, archive: Contents) -> Fields:
     }
 
     if archive.data:
-        from mesosctl.operations.backup import trees
-        from mesosctl.operations.backup.instances import find_omitted_volumes
-
         listing["jobs"] = trees.list_jobs(archive.data)
         listing["volumes"] = [saved_volume_document(volume) for volume in archive.volumes]
         listing["omitted_volumes"] = [
             {"app": volume.app, "host": volume.host, "id": volume.id, "container_path": volume.path}
-            for volume in find_omitted_volumes(archive)
+            for volume in instances.find_omitted_volumes(archive)
         ]
         listing["unsaved_instances"] = [msgspec.structs.asdict(instance) for instance in archive.unsaved]
         listing["apps"] = sorted(trees.list_app_versions(archive.data))
@@ -120,7 +115,7 @@ def saved_volume_document(volume: SavedVolume) -> dict[str, object]:
 
 
 @dataclass
-class SaveView(View[S, BackupWritten]):
+class SaveView[S: SavePlan](View[S, BackupWritten]):
     """Prints the plan and the outcome of writing a backup file. `next_step` is the advice to print after a success."""
 
     file: Path
@@ -172,8 +167,6 @@ class SaveView(View[S, BackupWritten]):
 def _read_passphrase(reference: str | None, *, twice: bool) -> Secret:
     """Return the passphrase that `reference` (`env:NAME` or `file:PATH`) points to, or else prompt for it."""
     if reference:
-        from mesosctl.settings.references import read_secret_reference
-
         return read_secret_reference(reference, option="--passphrase")
     # The first argument of `Secret` records where the value came from.
     return Secret("asked", ask_secret("passphrase", twice=twice, fix="pass it with --passphrase env:NAME or file:PATH"))

@@ -3,12 +3,9 @@
 The operation in `operations/recovery/apps/` makes a plan, and this module turns the plan into text and JSON.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -40,9 +37,7 @@ from mesosctl.operations.recovery.apps.secrets import SecretState
 from mesosctl.operations.storage.fill_progress import HOW_TO_FILL_AGAIN
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.support.text import list_some, plural, printable
-
-if TYPE_CHECKING:
-    from mesosctl.clients.trash import StoredVolume
+lazy from mesosctl.clients.trash import StoredVolume
 
 _SECRET_FATES = {
     SecretState.MISSING: "is missing, and will get the backup's value",

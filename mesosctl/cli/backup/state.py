@@ -4,8 +4,6 @@ The control machine keeps the inventory, keys, certificates and known hosts of a
 encrypted file. The work is done in `operations/backup/`; this module parses the options and prints the results.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from pathlib import Path

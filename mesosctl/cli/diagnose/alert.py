@@ -6,8 +6,6 @@ fields of those classes.
     {"cluster": name, "ok": bool, "deliveries": [AlertDelivery], "failures": {HOST: HostFailure}}
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path

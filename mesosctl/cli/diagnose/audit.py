@@ -9,8 +9,6 @@ something or was refused, and the command reads those logs from the hosts. By de
 cluster is secured and the output is a table.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 from typing import Any

@@ -13,8 +13,6 @@ With `--output json`, the command prints the following. A class name stands for 
      "overloaded": [OverloadedHost]}
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from functools import partial

@@ -16,8 +16,6 @@ The field `follows` is true for a continuation line, such as a line of a stack t
 With the unrelated option `--follow`, `logs` prints each entry as a JSON object on its own line, and nothing else.
 """
 
-from __future__ import annotations
-
 import shlex
 import threading
 from collections.abc import Mapping

@@ -5,14 +5,11 @@ in `mesosctl/problems/`, which has a `Declaration` for each problem. `mesosctl.i
 fields and keys.
 """
 
-from __future__ import annotations
-
 import itertools
 import posixpath
 import re
 import textwrap
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
 
 import click
 
@@ -21,9 +18,9 @@ from mesosctl.errors import UsageError
 from mesosctl.inspection.explain import manual
 from mesosctl.problems import catalogue
 from mesosctl.problems.ids import Declaration, IdKind
-
-if TYPE_CHECKING:
-    from mesosctl.inspection.explain.field_lookup import Explanation
+lazy from mesosctl.cli.output.markdown import format_markdown
+lazy from mesosctl.inspection.explain import field_lookup
+lazy from mesosctl.inspection.explain.field_lookup import Explanation
 
 _MARKDOWN_LINK = re.compile(r"\[([^\]]+)\]\([^)]+\)")
 _MEANING_HEADINGS = {IdKind.PREFLIGHT: "What is checked", IdKind.REFUSAL: "Why it is refused"}
@@ -72,9 +69,6 @@ def explain(id: str | None) -> None:
         _print_page(manual.read(id))
         return
 
-    # Imported here, because the descriptions of all fields and keys take a while to load.
-    from mesosctl.inspection.explain import field_lookup
-
     declarations = catalogue.find_declarations(id)
     matches = field_lookup.look_up(id)
     if not declarations and not matches.best:
@@ -100,8 +94,6 @@ def _print_page(page: str) -> None:
     if not screen.stream.isatty():
         echo(page, nl=False)
         return
-
-    from mesosctl.cli.output.markdown import format_markdown  # takes long to import
 
     echo(format_markdown(page), nl=False)
 

@@ -6,8 +6,6 @@ is really in use. The data comes from `apps/inspection/overview.py`; this module
 The help text of `nodes` mentions Clusterd, which is a fork of Apache Mesos.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict
 

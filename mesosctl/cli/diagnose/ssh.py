@@ -4,8 +4,6 @@ The command reuses the ssh command line that mesosctl generates for Ansible. The
 ssh.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys
@@ -15,6 +13,8 @@ import click
 
 from mesosctl.cli.common import complete_host, inventory_only_option
 from mesosctl.errors import UsageError
+lazy from mesosctl.ansible.inventory import AnsibleInventory
+lazy from mesosctl.inventory import load
 
 
 @click.command(
@@ -39,12 +39,9 @@ def ssh(host: str, command: tuple[str, ...], inventory: Path) -> None:
       mesosctl ssh a1 uptime
       mesosctl ssh m1 -N -L 8080:10.0.0.11:8080
     """
-    from mesosctl.ansible.inventory import AnsibleInventory
-    from mesosctl.inventory.load import load_inventory
-
     if not shutil.which("ssh"):
         raise UsageError("ssh is not installed on this machine", fix="install OpenSSH's client")
-    cluster = load_inventory(inventory, require_secrets=False)
+    cluster = load.load_inventory(inventory, require_secrets=False)
     if not cluster.has_host(host):
         raise UsageError(f"the inventory has no host {host}", fix=f"known: {', '.join(h.name for h in cluster.hosts)}")
 

@@ -10,8 +10,6 @@ in `mesosctl.tasks`.
 `out_of_date` is set if this machine has an outdated copy of the cluster's inventory or secrets.
 """
 
-from __future__ import annotations
-
 import time
 from functools import partial
 from pathlib import Path

@@ -4,8 +4,6 @@
 and `show` those that list jobs and their runs.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.cli.aliases import GroupWithAliases

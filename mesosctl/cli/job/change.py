@@ -3,8 +3,6 @@
 The work is done in `apps/operations/jobs.py`, and `cli/output/jobs.py` prints the plans and results.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.definitions.files import read_all

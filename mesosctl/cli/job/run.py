@@ -5,13 +5,13 @@
 These commands never ask for confirmation, but `ignored_yes_option` lets a script pass `--yes` anyway.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import struct
 from contextlib import nullcontext, suppress
 from functools import partial
+lazy import fcntl
+lazy import termios
 
 import click
 
@@ -132,9 +132,6 @@ def run(
 
 def _has_unread_input() -> bool:
     """Return whether a pipe or a file on standard input has data, without taking that data away from a script."""
-    import fcntl
-    import termios
-
     try:
         mode = os.fstat(0).st_mode
         if not (stat.S_ISFIFO(mode) or stat.S_ISREG(mode)):

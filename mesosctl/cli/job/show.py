@@ -3,8 +3,6 @@
 They change nothing. `apps/inspection/job_runs.py` fetches the data, and `cli/output/job_runs.py` formats it.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.definitions.jobs import job_id

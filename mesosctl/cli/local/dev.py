@@ -5,8 +5,6 @@ package `mesosctl.dev` manages those processes, and is imported here as `cluster
 prints the results.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -1,12 +1,11 @@
 """The command `mesosctl example`, which prints a sample app, job or inventory for users to start from."""
 
-from __future__ import annotations
-
 import importlib.resources
 
 import click
 
 from mesosctl.cli.screen import echo
+lazy from mesosctl.inventory import example as inventory_example
 
 EXAMPLES_FOLDER = "distribution/prefix/marathon/examples"
 """The folder of the example apps and jobs, within the package. They are also installed on hosts, next to Marathon."""
@@ -38,9 +37,7 @@ def example(name: str | None) -> None:
         for example_name, description in EXAMPLES.items():
             echo(f"{example_name:<11}{description}")
     elif name == "inventory":
-        from mesosctl.inventory.example import EXAMPLE
-
-        echo(EXAMPLE, nl=False)
+        echo(inventory_example.EXAMPLE, nl=False)
     else:
         # Examples with comments are YAML, and the others are JSON.
         files = importlib.resources.files("mesosctl").joinpath(EXAMPLES_FOLDER).iterdir()

@@ -5,8 +5,6 @@ failures such as a power cut or a network partition. The package `mesosctl.lab` 
 `labs`. This module parses the options and prints the results.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Prints the plans and results of `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass
 
 from mesosctl.cli.cluster_view import ClusterView, get_final_report

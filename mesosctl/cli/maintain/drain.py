@@ -5,8 +5,6 @@ The view prints the operation's plan and outcome, and its method `document` buil
 `plan.pending` is true if the operation has anything to change.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import click

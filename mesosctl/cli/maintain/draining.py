@@ -3,10 +3,8 @@
 This module prints the plan for a drain as text, and converts the plan for JSON or YAML output.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -17,8 +15,6 @@ from mesosctl.cli.questions import has_terminal
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import UsageError
 from mesosctl.operations.agents.drain import TIMEOUT
-
-Function = TypeVar("Function", bound=Callable[..., Any])
 
 host_options = run_options_without("limit", "timeout", "output")
 """The usual options for working on hosts, except --limit, --timeout and --output.
@@ -51,7 +47,7 @@ def decide_keeps_stopped(choice: bool | None, *, yes: bool, is_lost: bool = True
     return choice
 
 
-def departure_options(host: str) -> Callable[[Function], Function]:
+def departure_options[Function: Callable[..., Any]](host: str) -> Callable[[Function], Function]:
     """Return a decorator that adds the options of `remove` and `replace`.
 
     `host` is the placeholder for the leaving host in the command's help, such as `HOST` or `OLD`.

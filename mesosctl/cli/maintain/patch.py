@@ -6,8 +6,6 @@ and tells whether the host needs a reboot. Before a reboot, the host's agent is 
 agents, as described by `turn.moves`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any

@@ -9,8 +9,6 @@ Both commands also accept a host that the inventory file no longer lists. There 
 - The operator has deleted the entry by hand. The entry is restored first, and the host is then removed as usual.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.apps.inspection.connection import ClusterConnection

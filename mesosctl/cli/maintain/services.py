@@ -4,8 +4,6 @@ The work is done by operations in `mesosctl.operations`. A view (see `cli/view.p
 result. `ReportView` prints what has changed on each host, and the subclasses here add warnings and advice.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -5,8 +5,6 @@ Each command that changes hosts locks them first, so that two runs cannot interf
 locked host to the run that holds its lock.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

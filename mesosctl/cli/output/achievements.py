@@ -1,7 +1,5 @@
 """Formats the part of a command's summary that says what the user now has."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

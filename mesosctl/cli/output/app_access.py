@@ -6,8 +6,6 @@ HAProxy. A URL is "served" if the ingress reports that it routes the URL to the 
 ingress has reported nothing about it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.apps.inspection.access import AppAccess

@@ -5,13 +5,17 @@ The command polls Marathon, and passes each result to `ProgressDisplay` as a `Sn
 changed. Both show what each app is waiting for, and how long the command will wait.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import time
 from collections.abc import Callable, Collection, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy from rich import console, live
+lazy from rich.console import Group, RenderableType
+lazy from rich.live import Live
+lazy from rich.table import Table
+lazy from rich.text import Text
 
 from mesosctl.apps.inspection.logs import LogExcerpt
 from mesosctl.apps.inspection.waiting import Snapshot
@@ -19,12 +23,8 @@ from mesosctl.apps.inspection.waits import Wait
 from mesosctl.cli.output.app_access import format_log_excerpt
 from mesosctl.cli.screen import can_draw_live, echo, screen, wrap_message
 from mesosctl.support.text import printable
-
-if TYPE_CHECKING:
-    from rich.console import RenderableType
-    from rich.live import Live
-
-    from mesosctl.clients.state import AppState
+lazy from mesosctl.cli.output.live import format_clock
+lazy from mesosctl.clients.state import AppState
 
 BAR_WIDTH = 20
 """The width of an app's progress bar, in characters."""
@@ -54,8 +54,6 @@ class ProgressDisplay:
         if quiet:
             return
         if can_draw_live(screen.stream):
-            from rich import console, live
-
             self._display = AppBoard(title, ids, self._excerpts)
             terminal = console.Console(file=screen.stream)
             self._live = live.Live(
@@ -205,12 +203,6 @@ class AppBoard:
 
     def draw(self) -> RenderableType:
         """Render the latest snapshot. Rich calls this several times a second, from a thread of its own."""
-        from rich.console import Group
-        from rich.table import Table
-        from rich.text import Text
-
-        from mesosctl.cli.output.live import format_clock
-
         snapshot = self._snapshot
         head = Text(no_wrap=True, overflow="ellipsis")
         head.append(self._title, style="bold").append(f"   {format_clock(time.monotonic() - self._begun)}")
@@ -250,8 +242,6 @@ def _draw_bar(app: AppState) -> RenderableType:
     grey    of an outdated version
     dots    missing
     """
-    from rich.text import Text
-
     instance_count = max(app.desired_instances, len(app.instances), 1)
     good = app.healthy if app.has_health_checks else app.running
 

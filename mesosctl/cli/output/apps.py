@@ -8,8 +8,6 @@ The view prints the plan and the events as text. For `--output json` or `yaml`, 
 dictionary, the "document".
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.apps.inspection.deployments import RunningDeployment
@@ -29,7 +27,7 @@ from mesosctl.apps.operations.events import (
     WatchBegan,
     WatchEnded,
 )
-from mesosctl.apps.operations.plans import AnyPlan, DestructionLosses, SpecChange
+from mesosctl.apps.operations.plans import AppsPlan, DestructionLosses, SpecChange
 from mesosctl.cli.output.app_access import format_access, format_access_warnings
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
 from mesosctl.cli.output.tasks_and_volumes import build_holdings_document, format_killed_tasks, format_released_volumes
@@ -39,7 +37,7 @@ from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
 
 
-class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
+class AppsView[AnyPlan: AppsPlan](MarathonView[AnyPlan, AppEvent, AppsOutcome]):
     """The base class for the output of each command that changes apps.
 
     A subclass overrides `show_change` to print what the plan does to one app. It overrides `build_command_fields` and

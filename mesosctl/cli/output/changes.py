@@ -5,8 +5,6 @@ This module lists the changes stage by stage. A change that is the same on sever
 `plan_overview.py` formats the shorter plan, which says what the changes mean.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Prints the difference between two definitions of an app or a job, as a coloured unified diff."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from mesosctl.cli.screen import echo

@@ -5,8 +5,6 @@ quickly. `StageLog` and `VerboseLog` only print a line. `Board` only stores the 
 table a few times a second.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
@@ -16,6 +14,7 @@ from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.screen import can_draw_live, screen
 from mesosctl.model.report import ReportListener, SilentListener
 from mesosctl.tasks import Stage
+lazy from mesosctl.cli.output.live import Board, draw_live
 
 
 @contextmanager
@@ -32,8 +31,6 @@ def watch(
     stream = sys.stderr if uses_stderr else screen.stream
     wants_verbose_log = options.verbose and not uses_stderr
     if can_draw_live(stream) and not wants_verbose_log:
-        from mesosctl.cli.output.live import Board, draw_live
-
         board = Board(title, hosts, [stage.name for stage in stages])
         with draw_live(board, stream, prints_stages=not uses_stderr):
             yield board

@@ -3,8 +3,6 @@
 The messages of such hosts are rarely identical. They contain the host's address, process ids, and lines of its log.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

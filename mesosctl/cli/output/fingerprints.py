@@ -4,8 +4,6 @@ A `TrustPlan` has a decision for each server, such as to store its new key or to
 prints these decisions, with a prominent warning for each suspicious key. `confirm_keys` asks the question.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import click

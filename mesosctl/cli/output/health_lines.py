@@ -1,7 +1,5 @@
 """Formats the lines about troubled apps and expiring certificates, which both `mesosctl status` and `doctor` print."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import click

@@ -3,8 +3,6 @@
 The functions that end in `_document` build the data for `--output json` or `yaml`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime

@@ -4,8 +4,6 @@ The method `document` builds the data for `--output json` or `yaml`. In a dry ru
 Otherwise it lists the events, so the list is correct even if the command has failed halfway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from mesosctl.apps.operations.job_groups import GroupJobs

@@ -5,13 +5,12 @@ line with that key in the authorized_keys file of one account on one host. mesos
 comments, and calls such a group of lines a block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.inspection.ssh_keys import KeyList, KeyOccurrence, ListedKey, Section
 from mesosctl.support.text import host_list, list_some
+lazy from mesosctl.transport.trust.host_keys import parse_key
 
 HOST_LIST_WIDTH = 60
 """The most characters that a list of host names may take in a line."""
@@ -90,7 +89,5 @@ def _build_place_document(place: KeyOccurrence) -> Fields:
 
 
 def _compute_fingerprint(key: ListedKey) -> str:
-    from mesosctl.transport.trust.host_keys import parse_key
-
     parsed = parse_key(key.public, key.kind)
     return parsed.fingerprint if parsed else ""

@@ -7,8 +7,6 @@ If the cluster has more hosts than the terminal has lines, the table instead cou
 that have been busy longest are listed below it.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Formats a page of the manual for the terminal."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from rich.console import Console, ConsoleOptions, RenderResult

@@ -3,8 +3,6 @@
 Everything on a new host changes, so a list of the changes would only bury the warnings. `--verbose` has that list.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Sequence
 

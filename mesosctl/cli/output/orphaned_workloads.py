@@ -4,20 +4,15 @@ Marathon kills the tasks that are missing from the new state, and releases their
 restore or recover a cluster list these `Losses` before they ask for confirmation.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 import click
 
 from mesosctl.cli.screen import Fields
 from mesosctl.support.text import host_list, plural
-
-if TYPE_CHECKING:
-    from mesosctl.clients.volumes import Task, Volume
-    from mesosctl.operations.recovery.orphaned_workloads import Losses
+lazy from mesosctl.clients.volumes import Task, Volume
+lazy from mesosctl.operations.recovery.orphaned_workloads import Losses
 
 
 def format_losses(losses: Losses) -> Iterator[str]:

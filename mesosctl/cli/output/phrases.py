@@ -4,8 +4,6 @@ The input is a `Result`, which says what a run did, or would do, to one file, pa
 has a verb and a target.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from mesosctl.model.report import Result, StageNumbers, Status, Verb

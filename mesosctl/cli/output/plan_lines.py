@@ -1,7 +1,5 @@
 """Groups a report's changes into lines in the user's words, one for each `Purpose`, and merges the routine ones."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace

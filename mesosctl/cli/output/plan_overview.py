@@ -9,8 +9,6 @@
 A long plan is condensed to about one screen. `changes.py` lists every single change instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 import click

@@ -1,10 +1,11 @@
 """Shows the progress of a long task, such as a download, on standard error."""
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import suppress
+
+lazy from rich import console, live
+lazy from rich.text import Text
 
 from mesosctl.cli.screen import can_draw_live, echo
 from mesosctl.support.text import printable_line
@@ -23,8 +24,6 @@ class ProgressLine:
         self._step, self._shown_at = step, time.monotonic()
         self._live = None
         if can_draw_live(sys.stderr):
-            from rich import console, live
-
             # Standard output may carry data, and a thread that redraws the line would overwrite a password prompt.
             terminal = console.Console(stderr=True)
             self._live = live.Live(console=terminal, transient=True, redirect_stdout=False, auto_refresh=False)
@@ -37,8 +36,6 @@ class ProgressLine:
 
         with suppress(OSError):  # a closed standard error must not abort the task
             if self._live:
-                from rich.text import Text
-
                 self._live.update(Text(line, no_wrap=True, overflow="ellipsis"))
                 self._live.start()
                 self._live.refresh()

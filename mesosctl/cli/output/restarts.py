@@ -3,8 +3,6 @@
 Commands such as `mesosctl remove` use this, because their plans do not list every change on the hosts.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 

@@ -4,8 +4,6 @@ Both commands replace the cluster's certificate authority (CA). With `--pause`, 
 are both valid, so that the operator can give the new one to clients.
 """
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.model import Cluster

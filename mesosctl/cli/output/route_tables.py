@@ -1,7 +1,5 @@
 """Formats the tables of `proxy test`, which show whether each tool reaches an address directly or through the proxy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence, Set
 
 import click

@@ -5,8 +5,6 @@ protocol. `StageLog` is the default, and `VerboseLog` is for `--verbose`. On a t
 instead.
 """
 
-from __future__ import annotations
-
 import posixpath
 import threading
 import time

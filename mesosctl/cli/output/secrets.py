@@ -5,14 +5,12 @@ Each command that changes a secret has a view class here. The view prints the co
 of a secret.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime
 from typing import Never
 
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.operations.base import P, R
+from mesosctl.apps.operations.base import MarathonPlan
 from mesosctl.apps.operations.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
 from mesosctl.cli.common import print_table
 from mesosctl.cli.screen import Fields, echo
@@ -27,7 +25,7 @@ _SET_MESSAGES = {
 """The message of `secret set` for each kind of change."""
 
 
-class _SecretView(MarathonView[P, Never, R]):
+class _SecretView[P: MarathonPlan, R](MarathonView[P, Never, R]):
     """The base class for the output of commands that change the secret `name`.
 
     `P` is the type of the command's plan, and `R` is the type of its outcome. The middle parameter is the type of the

@@ -1,7 +1,5 @@
 """Prints the settings that a plan changes, each with its old and new value and its caution."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

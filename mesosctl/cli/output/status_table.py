@@ -5,8 +5,6 @@ whole cluster. The summary has a line for each component, such as ZooKeeper or t
 "green" if everything is healthy.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import zip_longest

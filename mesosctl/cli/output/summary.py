@@ -16,8 +16,6 @@ The text form of the summary fits on one screen. With `--output json`, standard 
 operator that do not make the host fail.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import asdict
 from typing import Any

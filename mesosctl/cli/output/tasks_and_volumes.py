@@ -3,24 +3,19 @@
 Commands such as `mesosctl app destroy`, `remove` and `reset` print these lists before they ask for confirmation.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING
 
 import click
 
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.shared.durations import format_duration
 from mesosctl.support.text import host_list, plural, printable
-
-if TYPE_CHECKING:
-    from mesosctl.clients.trash import DeletedEntry, Holdings, StoredVolume
-    from mesosctl.clients.volumes import Task
-    from mesosctl.operations.storage.fill_cost import EndangeredEntry
+lazy from mesosctl.clients.trash import DeletedEntry, Holdings, StoredVolume
+lazy from mesosctl.clients.volumes import Task
+lazy from mesosctl.operations.storage.fill_cost import EndangeredEntry
 
 
 def format_killed_tasks(tasks: Iterable[Task]) -> Iterator[str]:

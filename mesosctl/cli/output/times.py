@@ -3,8 +3,6 @@
 The age is measured by the cluster's clock, so that it is right even if this machine's clock is not.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from mesosctl.shared.durations import format_duration
@@ -15,7 +13,7 @@ def format_age(moment: str) -> str:
     """Return the age of an ISO timestamp, such as `5 min`, or "" if the text is not a timestamp."""
     try:
         return format_duration(server_time.now() - datetime.fromisoformat(moment).timestamp())
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return ""
 
 

@@ -1,7 +1,5 @@
 """Shows the progress while the data of a persistent volume is exported, imported or moved."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Prints Marathon's assessment of a planned change to apps, pods or jobs, and converts it for JSON output."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 import click

@@ -7,8 +7,6 @@ One version of Mesos can have several builds. The name of a build is called its 
 and a hash, such as `0.2.0-1a2b3c4d`.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Formats what happens to the persistent volumes of a host that is removed from the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

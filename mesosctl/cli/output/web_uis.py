@@ -1,7 +1,5 @@
 """Formats how to open a cluster's web UIs and how to log in, and the command with which a new user can go on."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Iterator, Sequence

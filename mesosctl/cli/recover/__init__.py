@@ -1,7 +1,5 @@
 """The command group `mesosctl recover`. Each subcommand handles one kind of disaster, and has its own module."""
 
-from __future__ import annotations
-
 import click
 
 from mesosctl.cli.recover import quorum, vault, without_backup

@@ -6,8 +6,6 @@ that the other servers were only reinstalled or emptied. `RefillServers` then gi
 survivors' data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -5,8 +5,6 @@ operator's machine. `RecoverSecrets` reads the secrets back from the hosts, and 
 This module only defines the command, and prints the plan and the result.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

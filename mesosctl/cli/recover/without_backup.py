@@ -5,8 +5,6 @@ running, but Marathon no longer manages them. The user can later run the command
 tasks. This module only defines the command, and prints the plan and the next step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path

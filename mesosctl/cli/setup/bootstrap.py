@@ -4,8 +4,6 @@
 would change, and `reset` undoes the installation.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The package `distribution.offline` builds and reads bundles. This module only parses the options and prints the results.
 """
 
-from __future__ import annotations
-
 import platform
 import time
 from collections.abc import Iterator, Sequence
@@ -14,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 import click
+lazy import msgspec
 
 from mesosctl.apps.definitions.variables import Variables
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, var_option, yes_option
@@ -283,8 +282,6 @@ def _format_total_size(files: Sequence[BundledFile]) -> str:
 
 def _make_document(offline_bundle: OfflineBundle) -> dict[str, object]:
     """Return the JSON or YAML output of `bundle show`: the file's name and size, and the fields of its manifest."""
-    import msgspec
-
     return {
         "file": str(offline_bundle.path),
         "size": offline_bundle.size,

@@ -13,8 +13,6 @@ severity OK. This module prints the findings as text, or as JSON:
 tests whether `bootstrap` would refuse to run, and `refusal` is the id of the reason.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

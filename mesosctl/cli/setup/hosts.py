@@ -6,12 +6,10 @@ hosts' keys and stores them.
 "Server" here means any SSH server, whether it is a host of the cluster or a bastion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -20,10 +18,9 @@ from mesosctl.cli.screen import echo, render, text_hidden_by
 from mesosctl.engine.limit import parse
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
-
-if TYPE_CHECKING:
-    from mesosctl.operations.access.host_trust import TrustPlan
-    from mesosctl.transport.host_key_scan import HostKeyScan
+lazy from mesosctl.cli.output import fingerprints
+lazy from mesosctl.operations.access.host_trust import TrustPlan, plan_trust, trust_hosts
+lazy from mesosctl.transport.host_key_scan import HostKeyScan, list_stored_keys
 
 
 @click.group()
@@ -45,8 +42,6 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
     Example:
       mesosctl hosts list --limit agent
     """
-    from mesosctl.transport.host_key_scan import list_stored_keys
-
     cluster = load_inventory(inventory, require_secrets=False)
     # `parse` interprets --limit, which selects some of the inventory's hosts.
     selected_hosts = parse(limit, cluster).hosts
@@ -105,8 +100,6 @@ def trust(
       mesosctl hosts trust
       mesosctl hosts trust --replace a3
     """
-    from mesosctl.cli.output import fingerprints
-    from mesosctl.operations.access.host_trust import plan_trust, trust_hosts
 
     def confirm(plan: TrustPlan) -> None:
         if plan.follows_stored_keys:

@@ -15,8 +15,6 @@ An ITEM has the fields of `ToolSetting` for `show`, and of `Route` for `test`. `
 `"trials": {NAME: [ProxyTrial]}`.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping, Sequence

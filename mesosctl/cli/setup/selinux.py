@@ -5,8 +5,6 @@
     {"cluster": name, "declared": mode, "hosts": {NAME: {"now": mode, "after_reboot": mode}}, "failures": {NAME: …}}
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

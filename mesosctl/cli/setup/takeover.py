@@ -5,8 +5,6 @@ the host's configuration over SSH. The second step drafts the inventory from the
 and tells the operator what was found and what to do next.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

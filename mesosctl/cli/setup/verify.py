@@ -13,8 +13,6 @@ The JSON output calls a check a "promise". A promise is "held" if the check pass
      "not_checked": [{"chapter": text, "reason": text, "hosts": [name]}]}
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict
@@ -44,6 +42,8 @@ from mesosctl.verify.results import (
     have_passed,
     list_outcomes,
 )
+lazy from mesosctl.verify import run
+lazy from mesosctl.verify.run import Selection
 
 MARKS = {
     PASSED: click.style("ok", fg="green"),
@@ -184,8 +184,6 @@ def _run_checks(
     `keyword_expression` is the value of -k, and `folders` are the values of --suite. The results are in the inventory's
     order of hosts, and the result for the whole cluster comes last.
     """
-    from mesosctl.verify.run import Selection, run
-
     # Fetch the changes that other operators have made to the cluster from their own machines.
     server_facts = session.catch_up_with_facts()
     # Ask for all SSH and sudo passwords now, because the progress bar would overwrite a prompt.
@@ -206,7 +204,7 @@ def _run_checks(
         hidden=not can_draw_live(sys.stderr),
     ) as progress:
         selection = Selection(hosts, role, keyword_expression, folders)
-        omissions = run(
+        omissions = run.run(
             session.cluster, selection, parallel=session.options.parallel, tell=record_result, known_facts=server_facts
         )
 

@@ -4,8 +4,6 @@ It works like curl, but it finds the leader, trusts the cluster's certificate au
 credentials. The response is printed as it arrives, so event streams work too.
 """
 
-from __future__ import annotations
-
 import codecs
 import http.client
 import json
@@ -112,7 +110,7 @@ def _read_chunks(response: http.client.HTTPResponse, url: str) -> Iterator[bytes
         # `length` is the number of bytes that Content-Length announced, but that have not arrived.
         if response.length:
             raise http.client.IncompleteRead(b"")
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         raise MesosctlError("the connection was lost before the response was complete", where=url) from None
 
 

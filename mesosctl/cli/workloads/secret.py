@@ -1,7 +1,5 @@
 """The commands `mesosctl secret set`, `list`, `rollback` and `remove`."""
 
-from __future__ import annotations
-
 import functools
 import io
 import sys

@@ -6,11 +6,9 @@ agents can keep the volumes of destroyed apps for a while.
 Operations such as `ExportVolume` do the work, and the views in `volume_views.py` print the plans and results.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import nullcontext
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 import click
 
@@ -60,9 +58,7 @@ from mesosctl.operations.storage.volumes import (
 from mesosctl.shared.durations import format_duration
 from mesosctl.support.text import host_list, printable
 from mesosctl.transport.http import server_time
-
-if TYPE_CHECKING:
-    from mesosctl.clients.trash import DeletedEntry, StoredVolume
+lazy from mesosctl.clients.trash import DeletedEntry, StoredVolume
 
 host_options = run_options_without("timeout", "step_timeout", "output")
 """The common options of commands that work on hosts, without the ones that do not apply to volumes."""

@@ -6,8 +6,6 @@ the fields of the JSON output.
 Agents keep the persistent volumes of destroyed apps in a trash for a while. A volume in the trash is called an entry.
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass
 
 from mesosctl.cli.cluster_view import ClusterView

@@ -5,8 +5,6 @@ neither uses nor changes this machine's installed packages. apt accepts only pac
 signed. See apt.conf(5), sources.list(5) and deb822(5).
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shutil

@@ -15,8 +15,6 @@ If you add a field to the manifest, give it a default, so that old bundles stay 
 would misread a change, add a new format number to `FORMATS`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

@@ -4,8 +4,6 @@
 downloads stay in the working folder until the bundle is written, so that an interrupted run can resume.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field, replace

@@ -7,8 +7,6 @@ Every rpm must be signed with a key that one of the repositories lists. Those ke
 can verify the signatures again. See dnf(8), dnf.conf(5) and createrepo_c(8).
 """
 
-from __future__ import annotations
-
 import configparser
 import os
 import re
@@ -254,7 +252,7 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
             enabled = [name for name in parsed.sections() if parsed.getboolean(name, "enabled", fallback=True)]
         except NotUtf8Error as error:
             raise RefusedError(f"cannot be read: {error}", where=str(file)) from None
-        except (configparser.Error, ValueError):
+        except configparser.Error, ValueError:
             raise RefusedError(
                 "is not a valid repository file", where=str(file), fix="copy one from /etc/yum.repos.d on a host"
             ) from None

@@ -3,8 +3,6 @@
 The images come from this machine's Docker engine. If the engine does not have an image, it pulls the image first.
 """
 
-from __future__ import annotations
-
 import gzip
 import re
 import shutil

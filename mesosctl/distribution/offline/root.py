@@ -5,8 +5,6 @@ package manager therefore downloads every dependency, and can do so for any rele
 packages and package lists of the machine that runs mesosctl stay untouched.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

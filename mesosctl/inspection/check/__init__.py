@@ -7,8 +7,6 @@ The module `host` checks each host by itself, and `network` checks the connectio
 `mesosctl bootstrap` would refuse to do. `all_checks` runs all checks, and `repair` fixes what can be fixed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

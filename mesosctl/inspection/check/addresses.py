@@ -4,8 +4,6 @@ If an outside address lies within one of a host's Docker networks, the host cann
 network "hides" the address.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.facts import Facts

@@ -8,8 +8,6 @@ answer. So an offset is only known to lie in a range, from `Facts.clock` to `Fac
 clock counts as wrong only if the whole range is beyond the limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from statistics import median
 from typing import NamedTuple

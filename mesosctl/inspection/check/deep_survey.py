@@ -5,8 +5,6 @@ addresses and SSH ports. But mesosctl learns those addresses and ports from the 
 gathered more than once.
 """
 
-from __future__ import annotations
-
 from mesosctl.engine.run import Run
 from mesosctl.inspection.check.second_look import confirm_findings
 from mesosctl.model import Cluster

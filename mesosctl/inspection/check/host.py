@@ -1,7 +1,5 @@
 """Checks the properties of a single host, for `mesosctl check`: its system, software, memory and disks."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

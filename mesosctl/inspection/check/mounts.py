@@ -6,8 +6,6 @@ The check reports file systems that prevent this, because they are read-only or 
 The functions get a `HostView`, which has one host's settings and its facts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.inspection.check import HostView

@@ -4,8 +4,6 @@ Each check gets a `HostView`. The check yields results that are OK, warnings or 
 because the hosts have already tried the lookups and connections while their facts were gathered.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort

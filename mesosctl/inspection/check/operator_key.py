@@ -5,8 +5,6 @@ plain key in authorized_keys that never expires, so it keeps working after that.
 restricted to starting and stopping Mesos.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import HostView, start_scripts
 from mesosctl.model import Role

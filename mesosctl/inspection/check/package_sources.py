@@ -1,7 +1,5 @@
 """The preflight check `package-source`. A broken source is an error only if the host cannot do without it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

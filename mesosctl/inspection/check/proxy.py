@@ -4,8 +4,6 @@ The first check reports the result of the proxy test, which `proxy_trial.py` des
 *overrides*: files on the host that give a tool other proxy settings than mesosctl's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

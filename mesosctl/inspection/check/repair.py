@@ -4,8 +4,6 @@ A repair is a list of resources. This module only computes the resources, and th
 lose data or stop a service.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 from mesosctl.engine.step import Step

@@ -4,8 +4,6 @@ This module turns the refusals of the safety checks into findings of `mesosctl c
 them before running `bootstrap`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ a blocked port. The second measurements are more reliable, because their program
 that are already open.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

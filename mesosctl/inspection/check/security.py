@@ -8,8 +8,6 @@ fix. There are three checks:
 - Does an agent's host have credentials that it does not need?
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import partial
 

@@ -4,8 +4,6 @@ Scripts such as mesos-start-cluster.sh connect from a master to every host as ro
 "nodes' key". mesosctl itself does not need this login, so a problem is only a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts

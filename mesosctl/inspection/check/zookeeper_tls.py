@@ -4,8 +4,6 @@ The check applies only to a secured cluster, which is a cluster with TLS and pas
 encrypted, the result says why, and what to do about it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -8,8 +8,6 @@ another problem. For example, if a service fails because its disk is full, only 
 symptoms, many functions here get `explained_hosts`, the names of the hosts that already have a cause.
 """
 
-from __future__ import annotations
-
 import base64
 import shlex
 from collections.abc import Iterable, Iterator, Mapping

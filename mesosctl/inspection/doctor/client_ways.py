@@ -5,8 +5,6 @@ balancer) test the URLs. The hosts with the role `names` (the DNS service) test 
 holds the results, and turns the failures into the problems that `doctor` lists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 

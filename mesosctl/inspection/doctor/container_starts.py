@@ -1,7 +1,5 @@
 """Starts a test container on agents and explains the result, for `mesosctl doctor` and the first `start-cluster`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 

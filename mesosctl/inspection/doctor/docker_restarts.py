@@ -5,8 +5,6 @@ app. The usual origin is a configuration manager such as Puppet, which restarts 
 daemon.json. The evidence is part of the hosts' facts, so this module contacts no host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts

@@ -4,8 +4,6 @@ Marathon records each such loss. `mesosctl doctor` shows the loss as a warning f
 uses the same description.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 

@@ -3,8 +3,6 @@
 Each ingress host keeps a file with HAProxy's counts for the same few periods, of which the longest comes first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ A disk is troubled if it is filling up or full. `describe_troubled_disks` measur
 for each such disk. `add_to_problems` appends each line to the problem that reports that disk.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing, suppress

@@ -5,8 +5,6 @@ too, the host itself is down or cut off. The operator then needs to know how to 
 apps have persistent volumes on that host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace

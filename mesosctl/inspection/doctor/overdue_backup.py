@@ -1,7 +1,5 @@
 """Warns if the last complete backup is older than the inventory allows, like the alert `BackupOverdue`."""
 
-from __future__ import annotations
-
 from mesosctl.engine import probe
 from mesosctl.engine.run import Run
 from mesosctl.problems import Problem, Severity

@@ -4,8 +4,6 @@
 this package find.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The part of `mesosctl doctor` that finds what `status` misses: restart loops, lost packet rules and stale filters."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Finds hosts whose list of users is out of date, for `mesosctl doctor`. An old disk can bring a removed user back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -5,8 +5,6 @@ host's `upgrading` flag is not enough either: the command may have been killed a
 is left to do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from mesosctl.problems import Problem, merge_problems

@@ -7,8 +7,6 @@ If an instance is still waiting for such a volume, `doctor` reports a "cause", w
 unhealthy. Otherwise `doctor` only reports a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace

@@ -9,8 +9,6 @@ code the app's *reason*.
 An app that is broken through its own fault is not a cause. `doctor` only lists the app, and the cluster stays healthy.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -8,8 +8,6 @@ mesosctl reaches the masters and agents through an SSH tunnel to the leading mas
 forward connections, mesosctl connects directly (see `probe_route.py`).
 """
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Callable, Mapping, Sequence

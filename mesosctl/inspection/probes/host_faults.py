@@ -3,8 +3,6 @@
 `doctor` and `verify` run these probes, whose shell functions are in `host_faults.sh`.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import NamedTuple

@@ -8,8 +8,6 @@ For each probe, a `build_` function returns a shell program for a host, and a `p
 output.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from dataclasses import dataclass

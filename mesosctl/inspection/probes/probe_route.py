@@ -5,8 +5,6 @@ Requests to masters and agents are tunnelled through a master. The connections t
 Marathon's hosts, because Marathon must be able to reach tasks for its health checks.
 """
 
-from __future__ import annotations
-
 import secrets
 import socket
 from collections.abc import Mapping, Sequence

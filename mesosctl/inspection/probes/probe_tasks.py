@@ -4,8 +4,6 @@
 listens on a port. It uses free resources that the master offers, so it never displaces another task.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Collection, Iterator, Mapping

@@ -4,8 +4,6 @@ If the connection fails, the test task's program listens at the same port withou
 counts as blocked only if that one can be reached, because a firewall may keep the other host away from all task ports.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
 

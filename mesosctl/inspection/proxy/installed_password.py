@@ -1,7 +1,5 @@
 """Lets a diagnosis test the proxy with the hosts' own password, if the control machine does not have it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.engine.run import Run

@@ -22,8 +22,6 @@ a Docker mirror. The outcome is one of:
 - `missing PROGRAM`: the request was not sent, because the host lacks this program.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple

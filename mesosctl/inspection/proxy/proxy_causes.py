@@ -4,8 +4,6 @@ It reports hosts that cannot reach the proxy, and Mesos agents that still run wi
 inventory declares.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.engine.run import Run

@@ -1,7 +1,5 @@
 """Examines a host's own exceptions from the proxy, such as an older no_proxy. They never make a command fail."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator

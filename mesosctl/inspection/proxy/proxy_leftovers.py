@@ -1,7 +1,5 @@
 """Finds the settings that keep an older proxy for programs which mesosctl does not configure, such as npm or Java."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

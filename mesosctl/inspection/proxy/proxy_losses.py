@@ -1,7 +1,5 @@
 """Finds the package sources that a host reaches with its present settings, but would not reach with the inventory's."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Variables can be set in too many files to read them all, so the environments tha
 systemd unit really get are examined too. Credentials are compared, but never shown.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable, Iterator, Sequence

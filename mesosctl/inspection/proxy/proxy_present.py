@@ -5,11 +5,10 @@ a `text` that the host has reported. It consists of those lines in mesosctl's co
 address or the no_proxy list.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from urllib.parse import unquote, urlsplit
+lazy from urllib.request import proxy_bypass_environment  # type: ignore[attr-defined]
 
 from mesosctl.model import Cluster, Proxy, ProxyUrl, Secret
 from mesosctl.tasks.common import no_proxy
@@ -28,8 +27,6 @@ def has_different_no_proxy(cluster: Cluster, text: str) -> bool:
 
 def find_route(url: str, proxy: Proxy, no_proxy_list: str) -> str:
     """Return the proxy through which an agent's fetcher downloads a URL, or "direct"."""
-    from urllib.request import proxy_bypass_environment  # type: ignore[attr-defined]  # slow to import
-
     parts = urlsplit(url)
     address = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp}.get(parts.scheme)
     is_exempt = proxy_bypass_environment(parts.netloc.rpartition("@")[2], {"no": no_proxy_list})

@@ -6,8 +6,6 @@ variables with the variables that a new task on the same agent would get. A task
 its variables.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress

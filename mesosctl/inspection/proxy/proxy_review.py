@@ -5,8 +5,6 @@ queries the hosts, over the SSH connections in `run`. It stores each field as so
 interrupted command still has something to show.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit

@@ -7,8 +7,6 @@ must be a proxy. The code calls the tested URL an *address*.
 The probes are defined by the objects in `TOOLS`.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -6,8 +6,6 @@ settings. The reader also computes the *declared* values, which are the values t
 Credentials never appear in the results. In a proxy's address, they are replaced by `***`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass

@@ -12,8 +12,6 @@ called a *trial* in the code, does not depend on the proxy settings that the hos
 `proxy_trial.sh` sends the requests, and `proxy_answers.py` interprets the answers.
 """
 
-from __future__ import annotations
-
 import base64
 import shlex
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ Such a machine uses the wrong protocol or password, so a healthy cluster would l
 this module to blame the machine instead of the cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.engine.scripts import render_script

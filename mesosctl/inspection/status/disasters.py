@@ -9,10 +9,10 @@ start ZooKeeper again, which then writes new files. After that, only the agents 
 Marathon whose framework id is no longer in ZooKeeper.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Collection, Mapping, Sequence
+
+lazy from kazoo.exceptions import NoNodeError
 
 from mesosctl.clients import zookeeper
 from mesosctl.clients.volumes import Task, report_from_disk
@@ -165,8 +165,6 @@ def read_framework_ids(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[
 
     Raises MesosctlError if ZooKeeper cannot be read.
     """
-    from kazoo.exceptions import NoNodeError
-
     with zookeeper.open_session(cluster, servers, CONNECT_SECONDS) as client:
 
         def read_node(node: str) -> str:

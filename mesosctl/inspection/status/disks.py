@@ -4,8 +4,6 @@ Only the file systems that the cluster's services write to are measured. `build_
 host, and `parse_answer` reads its output. "Headroom" is the fraction of a disk that a Mesos agent tries to keep free.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ If this machine can reach the cluster only through SSH, `mesosctl status` prints
 module does not open any tunnel itself.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Container

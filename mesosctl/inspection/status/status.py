@@ -10,8 +10,6 @@ object with three methods:
 The fields of `systemctl show` are described in systemctl(1) and org.freedesktop.systemd1(5).
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, field, replace

@@ -4,8 +4,6 @@
 from it without running `mesosctl remove`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts.answer import PrintedValues

@@ -6,12 +6,12 @@ other keys that the problem depends on. If one of those keys is already invalid,
 that one mistake causes one message.
 """
 
-from __future__ import annotations
-
 from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.checks import directories, flags, hosts, roles, security
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.settings.reader import SettingsReader
+lazy from mesosctl.inventory import ingress, input_limits, names
+lazy from mesosctl.inventory.browser_certificate import check_browser_certificate
 
 
 def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -31,22 +31,13 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     hosts.check_root_access(cluster, reader)
     roles.check_missing_roles(cluster, reader)
 
-    # These modules are imported only when needed, because every command reads an inventory and should start quickly.
     if cluster.with_role(Role.INGRESS):
-        from mesosctl.inventory import ingress
-
         ingress.check_ingress_settings(cluster, reader)
     if cluster.browser_certificate:
-        from mesosctl.inventory.browser_certificate import check_browser_certificate
-
         check_browser_certificate(cluster, cluster.browser_certificate, reader)
     if cluster.names.enabled and cluster.with_role(Role.AGENT):
-        from mesosctl.inventory import names
-
         names.check(cluster, reader)
     if cluster.marathon.limits or cluster.mesos.master.limits:
-        from mesosctl.inventory import input_limits
-
         input_limits.check(cluster, reader)
 
     roles.check_alerts(cluster, reader)

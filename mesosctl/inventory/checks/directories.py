@@ -1,12 +1,11 @@
 """Checks the directories of the services and the agents' disks."""
 
-from __future__ import annotations
-
 from mesosctl.errors import Severity
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
+lazy from mesosctl.inventory import disks
 
 _VOLATILE_DIRECTORIES = ("/tmp", "/run", "/var/run", "/dev/shm")
 """Directories that a reboot empties."""
@@ -95,8 +94,6 @@ def _list_service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, s
 
 def check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.mesos.agent.disks or any(host.disks for host in cluster.hosts):
-        from mesosctl.inventory import disks
-
         disks.check_disks(
             cluster,
             _list_service_directories(cluster),

@@ -1,10 +1,9 @@
 """Checks the flags of Mesos and Marathon, and the options that only some distributions support."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
+lazy import json
 
 from mesosctl.errors import Severity
 from mesosctl.inventory.checks.roles import list_role_keys
@@ -161,8 +160,6 @@ def check_task_variables(
     text = flags.get(flag)
     if text is None or not cluster.can(Capability.KNOWN_FLAGS) or text.startswith("file://"):
         return
-    # Imported here, because few inventories need it, and `mesosctl validate` starts faster without it.
-    import json
 
     with suppress(ValueError):
         variables = json.loads(text)

@@ -1,7 +1,5 @@
 """Checks the hosts' names, their addresses and how SSH logs in to them."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 

@@ -1,7 +1,5 @@
 """Checks that the hosts' roles make a working cluster, with a quorum of ZooKeeper servers and of masters."""
 
-from __future__ import annotations
-
 import ipaddress
 
 from mesosctl.errors import Severity

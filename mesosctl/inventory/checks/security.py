@@ -1,7 +1,5 @@
 """Checks the credentials and the options of `hardening`."""
 
-from __future__ import annotations
-
 from mesosctl.errors import Severity
 from mesosctl.inventory.checks.flags import collect_agent_flags
 from mesosctl.inventory.defaults import LONGEST_TASK_USER

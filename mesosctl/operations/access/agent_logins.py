@@ -4,8 +4,6 @@ Each master has a "logins" file that lists the accepted credentials. The file mu
 removed.
 """
 
-from __future__ import annotations
-
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role

@@ -4,8 +4,6 @@ Most commands that change something are subclasses of `Operation`, which begins 
 cannot use `Operation`, because a login needs a host key that is already trusted.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

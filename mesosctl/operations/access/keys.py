@@ -6,8 +6,6 @@ Only then is the new key "adopted" for normal use, and the old key removed.
 `plan` must not create key files on this machine, so a plan shows `key_files.PLACEHOLDER_KEYS` in place of the new keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
@@ -35,6 +33,7 @@ from mesosctl.tasks.ssh.keys import (
     split_key_line,
 )
 from mesosctl.tasks.ssh.policy import uses_operator_key
+lazy from mesosctl.transport import ssh
 
 ACCESS = tasks.get_stage("access")
 """The stage of the installation that sets up SSH access. Each `Step` below runs it with different resources."""
@@ -313,11 +312,9 @@ def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
 
     Failed logins are added to the returned report. A cluster without operator keys has no login to test.
     """
-    from mesosctl.transport.ssh import SingleKeyTransport
-
     report = _install(context, keys, TRIAL_STEPS)
     if not report.failed and uses_operator_key(context.cluster):
-        logins = context.log_in(SingleKeyTransport(context.cluster, key_files.staged_operator_key(context.cluster)))
+        logins = context.log_in(ssh.SingleKeyTransport(context.cluster, key_files.staged_operator_key(context.cluster)))
         for name, failure in logins.failures.items():
             report.hosts[name].failure = failure
     return report

@@ -5,8 +5,6 @@ cluster has one. The key is removed only after every host has accepted a login w
 stay, because a login from this machine proves nothing about theirs. Their own next `bootstrap` removes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -20,6 +18,7 @@ from mesosctl.resources.types import Resource
 from mesosctl.support.text import host_list
 from mesosctl.tasks.ssh import keys, policy
 from mesosctl.transport import LoginMethod
+lazy from mesosctl.transport import ssh
 
 _METHODS_WITHOUT_OPERATOR_KEY = (LoginMethod.PASSWORD, LoginMethod.CERTIFICATE, LoginMethod.KERBEROS)
 """The logins that cannot have used the operator key. A second factor or a control connection may have."""
@@ -46,9 +45,7 @@ def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
     if not unproven:
         return frozenset()
 
-    from mesosctl.transport.ssh import TransportWithoutClusterKey
-
-    report = context.on(*unproven).log_in(TransportWithoutClusterKey(context.cluster))
+    report = context.on(*unproven).log_in(ssh.TransportWithoutClusterKey(context.cluster))
     if report.interrupted:
         raise KeyboardInterrupt
     return frozenset(report.failures)

@@ -5,8 +5,6 @@ marked blocks in authorized_keys files. A host may therefore still accept a key 
 such a host is reported as failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -9,8 +9,6 @@ A rotation replaces the certificate authority (CA) and the passwords in three st
 The progress is stored in the vault (see `security/vault.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum

@@ -7,8 +7,6 @@ Each operator's machine keeps a copy of the list. Every change increments the `r
 the newest record wins when copies are merged.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from abc import abstractmethod

@@ -8,10 +8,8 @@ If no master answers, nothing is refused, because the command may be about to re
 other checks need no master, and have already refused changes that would lose tasks or volumes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
@@ -22,9 +20,7 @@ from mesosctl.tasks.mesos import agent_identity, offered
 from mesosctl.tasks.mesos.agent_identity import DETECTED_RESOURCES, Changes, Fate, Reconfiguration
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks.agents import IDENTITY, refuse_undrained_agent
-
-if TYPE_CHECKING:
-    from mesosctl.clients.master import Agent
+lazy from mesosctl.clients.master import Agent, find_agent_of_host
 
 RESOURCES_IN_USE = "agent-resources"
 """The id of the refusal for an agent that would get fewer resources than are in use."""
@@ -143,9 +139,6 @@ def find_change_problems(cluster: Cluster, change: ChangedAgent, agents: Sequenc
     `agents` is the master's list of agents. The changed agent is looked up there by its host, or by its former name if
     it is being renamed. Nothing is yielded if the agent is not found.
     """
-    # Imported here, because most runs call no API.
-    from mesosctl.clients.master import find_agent_of_host
-
     agents_with_former_name = (agent for agent in agents if agent.hostname == change.reconfiguration.former_name)
     if (agent := find_agent_of_host(change.host, agents) or next(agents_with_former_name, None)) is None:
         return

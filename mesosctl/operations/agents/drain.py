@@ -5,8 +5,6 @@ in `mesosctl.apps.operations.drain` does that work. This module wraps the class 
 operations that need to drain a host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ volumes, and its "trash", where the data of destroyed volumes is kept for a whil
 three lists from the agents, despite its name.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import PurePosixPath
 

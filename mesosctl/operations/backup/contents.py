@@ -10,8 +10,6 @@ A new field needs a default, so that old backups stay readable. A change that ol
 also needs a new format number, so that those versions refuse the file.
 """
 
-from __future__ import annotations
-
 import time
 import zlib
 from collections.abc import Iterator, Mapping

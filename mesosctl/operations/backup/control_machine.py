@@ -13,8 +13,6 @@ For each file that people edit, a counter called its "revision" tells which mach
 `revisions.py`).
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

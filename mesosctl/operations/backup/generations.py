@@ -5,8 +5,6 @@ orders them, because clocks can jump. Partial backups form a second series at `F
 complete one. Files that `previous.py` keeps belong to neither series, and are never deleted.
 """
 
-from __future__ import annotations
-
 import glob
 import re
 from collections.abc import Callable, Iterator, Sequence

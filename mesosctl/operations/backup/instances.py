@@ -12,8 +12,6 @@ In this module, `backup` is the state from the backup file, and `present` is the
 lists the volumes and tasks that the agents report.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -8,8 +8,6 @@ The snapshot is therefore complete as soon as the writers happen to be idle for 
 the trees are. The writers do not have to cooperate, and every version of ZooKeeper works.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable, Iterator, Sequence

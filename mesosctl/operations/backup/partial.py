@@ -5,8 +5,6 @@ volume is already unavailable, stopping one more could take a replicated databas
 volumes out, and is called "partial". A `Gap` is the reason why one instance was left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
 

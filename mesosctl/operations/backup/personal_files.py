@@ -5,8 +5,6 @@ may refer to a link to a key or to a copy of a key. So these functions also foll
 names of functions, "own folder" means the user's ~/.ssh.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ not overwrite the only good backup. So the decision compares the two files, and 
 A kept file is renamed with a timestamp, and is never overwritten.
 """
 
-from __future__ import annotations
-
 import glob
 import itertools
 import time

@@ -4,8 +4,6 @@ In other operations, a failure on any host is an error. Here, a failure on a hos
 because a recovery must work while some agents are unreachable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ or imports. It also records a number, which is incremented if the digest has cha
 revisions are stored in a JSON file, which is included in every export.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping
@@ -39,7 +37,7 @@ def parse(recorded_json: bytes) -> dict[str, Revision]:
         return {
             name: Revision(int(number), str(digest)) for name, (number, digest) in json.loads(recorded_json).items()
         }
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return {}
 
 

@@ -6,8 +6,6 @@ turns each chosen app into a `SavedApp`, which has the definition and lists the 
 instance.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

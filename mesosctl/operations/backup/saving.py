@@ -6,8 +6,6 @@ and this machine's other files about the cluster, such as its keys. A backup als
 those backups.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -16,8 +16,6 @@ bytes. Its nonce contains the numbers of the stream and of the frame, so no fram
 A file without streams is written in format 1, so that older versions of mesosctl can read it.
 """
 
-from __future__ import annotations
-
 import hmac
 import itertools
 import os
@@ -28,6 +26,9 @@ from pathlib import Path
 from typing import BinaryIO
 
 import msgspec
+lazy from cryptography.exceptions import InvalidTag
+lazy from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+lazy from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
 from mesosctl import __version__
 from mesosctl.errors import RefusedError
@@ -77,8 +78,6 @@ class Writer:
     """
 
     def __init__(self, file: BinaryIO, content: bytes, passphrase: Secret, *, has_streams: bool = False) -> None:
-        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
         salt = os.urandom(16)
         key, check = _derive_keys(passphrase, salt)
         self._file = file
@@ -120,8 +119,6 @@ class Streams:
 
     def __init__(self, path: Path, passphrase: Secret, count: int) -> None:
         """Read the whole file once, to verify its `count` streams and to find where each begins."""
-        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
         self._path = path
         self._starts: list[int] = []
         self._sizes: list[int] = []
@@ -139,15 +136,13 @@ class Streams:
     def size(self, stream: int) -> int:
         return self._sizes[stream]
 
-    def read(self, stream: int) -> Generator[bytes, None, None]:
+    def read(self, stream: int) -> Generator[bytes]:
         with open_for_reading(self._path) as file:
             file.seek(self._starts[stream])
             yield from self._decrypt_frames(file, stream)
 
     def _decrypt_frames(self, file: BinaryIO, stream: int) -> Iterator[bytes]:
         """Yield the decrypted frames of the stream that starts at the file's current position."""
-        from cryptography.exceptions import InvalidTag
-
         for number in itertools.count():
             (size,) = FRAME_SIZE.unpack(self._read_exactly(file, FRAME_SIZE.size))
             if size > MAX_FRAME_BYTES:
@@ -200,9 +195,6 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
 
     Raises RefusedError if the passphrase is wrong or the file was changed. `path` is used only in the message.
     """
-    from cryptography.exceptions import InvalidTag
-    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
     head_line, head = _parse_head(data, path)
     key, check = _derive_keys(passphrase, head.salt)
     if not hmac.compare_digest(check, head.check):
@@ -271,8 +263,6 @@ def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
 
 def _derive_keys(passphrase: Secret, salt: bytes) -> tuple[bytes, bytes]:
     """Return the encryption key, and the HMAC that tells whether the passphrase is right."""
-    from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
-
     derived = Scrypt(salt=salt, length=64, n=SCRYPT_COST, r=8, p=1).derive(passphrase.reveal().encode())
     encryption_key, check_key = derived[:32], derived[32:]
     return encryption_key, hmac.digest(check_key, salt, "sha256")

@@ -4,8 +4,6 @@ Marathon stores the secrets of apps encrypted in ZooKeeper, while the keys are i
 machine that runs mesosctl. A backup of ZooKeeper alone could therefore not bring the secrets back.
 """
 
-from __future__ import annotations
-
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Role

@@ -8,8 +8,6 @@ Snapshots and logs use ZooKeeper's Jute encoding. See zookeeper.jute, `FileSnap`
 code. The parts that are read here have not changed since ZooKeeper 3.4.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import struct
@@ -88,7 +86,7 @@ def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
         lines = run_script(f'gzip -1 -c <{quote(path)} | base64 -w 32768 | sed "s/^/$n part /"; echo\n').all("part")
         try:
             return gzip.decompress(base64.b64decode("".join(lines)))
-        except (OSError, EOFError, ValueError):
+        except OSError, EOFError, ValueError:
             raise DamagedFiles(f"{path} cannot be read") from None
 
     # List the files in the server's folders for snapshots and logs. Each path is reported as a value named `file`.
@@ -205,7 +203,7 @@ def _parse_snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
 
         computed_checksum = zlib.adler32(data[: jute.position])
         return nodes if computed_checksum == jute.integer(8) else None
-    except (struct.error, OSError, EOFError, zlib.error):
+    except struct.error, OSError, EOFError, zlib.error:
         return None
 
 

@@ -4,8 +4,6 @@ The command reads an "export", a file made by `state export`, and writes its inv
 machine. No host is contacted. `control_machine.py` decides which files to write, and writes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass

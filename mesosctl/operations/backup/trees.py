@@ -15,8 +15,6 @@ an instance whose persistent volumes may still exist, even under a new agent id.
 releases any volume that belongs to no instance.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from collections import Counter
@@ -349,7 +347,7 @@ def find_damage(data: Data) -> str:
                 return f"Marathon's state lacks the definition of {key}"
             if key.startswith(INSTANCE) and not {"app", "condition", "goal"} <= set(value):
                 return f"Marathon's record {key} is incomplete"
-        except (ValueError, TypeError, zlib.error):
+        except ValueError, TypeError, zlib.error:
             return f"Marathon's record {key} cannot be read"
     return ""
 

@@ -5,8 +5,6 @@ instance while its volumes are read. If some instances cannot be saved, the back
 Marathon holds the instances again, while `SavedData` "fills" their new volumes.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing

@@ -5,14 +5,13 @@ This module can also change the ACLs of trees after a password has changed. A "l
 election.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
 from kazoo.exceptions import KazooException, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError
+lazy from kazoo.security import ACL, CREATOR_ALL_ACL, Id, make_digest_acl_credential
 
 from mesosctl.clients.zookeeper import ForeignError, open_session
 from mesosctl.errors import MesosctlError
@@ -101,13 +100,10 @@ class ZooKeeper:
 
         Below the private root, only this session's login gets access.
         """
-        from kazoo.security import CREATOR_ALL_ACL
-
         return CREATOR_ALL_ACL if self._private_root and path.startswith(f"{self._private_root}/") else None
 
     def add(self, nodes: Nodes) -> None:
         """Create the `nodes` that do not exist yet, with their saved ACLs."""
-        from kazoo.security import ACL, Id
 
         def create(path: str) -> Any:
             acl = [ACL(perms, Id(scheme, id)) for perms, scheme, id in nodes[path].acl]
@@ -124,8 +120,6 @@ class ZooKeeper:
         masters may have protected those nodes too. Ephemeral nodes are left out, because their sessions end before the
         old login is retired.
         """
-        from kazoo.security import ACL, Id, make_digest_acl_credential
-
         user = logins[0].partition(":")[0]
         ids = [Id("digest", make_digest_acl_credential(*login.split(":", 1))) for login in logins]
         paths = [

@@ -8,8 +8,6 @@ and temporarily become the only package source of apt or dnf. The host's own sou
 uploaded files are deleted.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -3,8 +3,6 @@
 They are kept out of `offline.py`, so that the code that shows progress does not have to import that module.
 """
 
-from __future__ import annotations
-
 from mesosctl.tasks import Stage
 
 PARTS = Stage("bundle", "Parts of the bundle", ())

@@ -6,8 +6,6 @@ recovered when it has as many ready instances as before, and the ingress serves 
 scales an app in the meantime, that app is no longer checked.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import time

@@ -12,15 +12,13 @@ Running tasks and persistent volumes are not covered here. An operation that des
 itself, in `Impact.interrupted`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
@@ -44,9 +42,10 @@ from mesosctl.tasks.mesos.flags import agent_flags, limit_flags
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.sections.ingress import Ingress
-
-if TYPE_CHECKING:
-    from mesosctl.operations.dependents.uses import Uses
+lazy from mesosctl.clients.master import parse_agent
+lazy from mesosctl.clients.placement import satisfies_constraints
+lazy from mesosctl.clients.requirements import read_constraints
+lazy from mesosctl.operations.dependents.uses import Uses
 
 # The ids with which the operator accepts each kind of loss: `--accept lost-secrets`.
 LOST_SECRETS = "lost-secrets"
@@ -74,8 +73,6 @@ class Dependent(NamedTuple):
         """Parse the definition, and return an object that tells whether the definition uses DNS names or the
         ingress.
         """
-        from mesosctl.operations.dependents.uses import Uses  # most runs do not need Marathon's model
-
         return Uses(self.id, self.definition)
 
 
@@ -366,10 +363,6 @@ def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster)
 
 def _matches_agent(dependent: Dependent, flags: Mapping[str, str]) -> bool:
     """Whether the dependent's constraints allow an agent with these flags."""
-    # These imports are local, because most operations do not need the API clients.
-    from mesosctl.clients.master import parse_agent
-    from mesosctl.clients.placement import satisfies_constraints
-
     return satisfies_constraints(dependent.definition, parse_agent(_describe_for_constraints(flags)))
 
 
@@ -398,9 +391,6 @@ def _make_agents_withdrawal(context: ClusterReader, cluster: Cluster, hosts: Seq
     staying = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
 
     def is_pinned(dependent: Dependent) -> bool:
-        # This import is local, because most operations do not need the API clients.
-        from mesosctl.clients.requirements import read_constraints
-
         matches = partial(_matches_agent, dependent)
         return (
             bool(read_constraints(dependent.definition)) and any(map(matches, gone)) and not any(map(matches, staying))

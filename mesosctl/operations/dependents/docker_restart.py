@@ -1,7 +1,5 @@
 """Lists the apps that a planned restart of Docker will interrupt."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Some restarts of the Docker daemon kill its containers. mesosctl makes such rest
 the apps recover before it moves on to the next agent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from mesosctl.clients.answers import AppOrPod, decode_answer

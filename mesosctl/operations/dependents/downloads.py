@@ -1,7 +1,5 @@
 """Finds the downloads of apps that a change of the proxy sends another way. No server is contacted."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from urllib.parse import urlsplit

@@ -7,8 +7,6 @@ the credentials.
 A `Run` reuses the operation's SSH connections, so fetching the list takes only one round trip.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ planning, `note_working` right before the first change, and `await_working` afte
 has the checks for planning, and the module `after` has the final check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
@@ -18,6 +16,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import before, docker_restart, listing
 from mesosctl.operations.dependents.listing import Listing, WorkingApp
 from mesosctl.problems.refusals import refuse
+lazy from mesosctl.operations.dependents import after, docker_tasks
 
 
 @dataclass
@@ -113,9 +112,6 @@ class Dependents:
         if not (self.impact.checks_apps_afterwards and (earlier.apps or earlier.pods or self.inherited)):
             return {}
 
-        # This import is local, so that an operation without changes does not load Marathon's model.
-        from mesosctl.operations.dependents import after
-
         named = {*self._ids_with_losses, *self.impact.interrupted}
         return after.select_working_apps(self.context, earlier, self.inherited, named=named, lost=self.lost)
 
@@ -126,8 +122,6 @@ class Dependents:
         rewritten the inventory, `edited_cluster` is the cluster that the new inventory declares.
         """
         if expected := self.select_working():
-            from mesosctl.operations.dependents import after
-
             context = self.context.with_cluster(edited_cluster) if edited_cluster else self.context
             return after.await_working(context, expected, excluded_hosts={*self.lost, *self.impact.leaving})
         return {}
@@ -137,8 +131,6 @@ class Dependents:
 
         Return the failure, or None on success.
         """
-        from mesosctl.operations.dependents import docker_tasks  # imports Marathon's model
-
         if self._listing is None and not run.facts[host.name].mesos.tasks:
             # A stopped cluster has no tasks to replace, so it does not need Marathon for the restart.
             restart()

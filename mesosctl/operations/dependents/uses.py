@@ -7,8 +7,6 @@ implementation of Marathon accepts. If a service is about to be turned off, an u
 the service, so that the operator gets to decide.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Collection, Iterable, Mapping
 

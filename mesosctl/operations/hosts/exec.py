@@ -1,7 +1,5 @@
 """Runs an operator's own shell command on the hosts of a cluster, for `mesosctl exec`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field

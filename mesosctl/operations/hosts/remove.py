@@ -11,8 +11,6 @@ With `--force` the host counts as lost: it is never contacted, and its tasks and
 replace` uses the functions of this module too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

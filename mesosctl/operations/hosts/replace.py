@@ -5,8 +5,6 @@ The new host is added to the inventory with the old host's roles, and is set up.
 hosts are swapped in one edit of the inventory.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The operations behind `mesosctl stop-cluster` and `mesosctl restart`."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ host records its "holder": the run, the user who started it, and any shell progr
 the host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

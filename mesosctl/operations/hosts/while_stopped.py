@@ -4,8 +4,6 @@ An "outage" is something that stops working at once. A "deadline" is a time by w
 running tasks are killed after that time. Throughout, `stopping` has the hosts whose services will be stopped.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -22,8 +22,6 @@ TLS is switched on or off in phases, for a similar reason. A restarted server mu
 that are in the previous phase.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 

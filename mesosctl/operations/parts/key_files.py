@@ -27,15 +27,16 @@ its own state folder is new or outdated.
 A cluster may do without operator's keys (see `mesosctl.tasks.ssh.policy`). Only the nodes' key is then created.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from cryptography.hazmat.primitives import serialization
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+lazy from cryptography.hazmat.primitives.serialization.ssh import SSHPrivateKeyTypes
 
 from mesosctl.engine import lock
 from mesosctl.errors import MesosctlError, UsageError
@@ -49,8 +50,6 @@ from mesosctl.tasks.identity import servers
 from mesosctl.tasks.ssh.keys import OPERATOR_COMMENT, extract_key, list_revoked_keys
 from mesosctl.tasks.ssh.policy import uses_operator_key
 
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.serialization.ssh import SSHPrivateKeyTypes
 PLACEHOLDER_KEYS = Keys(
     operator_public="(the operator's new public key)",
     node_public="(the nodes' new public key)",
@@ -344,9 +343,6 @@ def _adopt_successor(path: Path, cluster_name: str) -> None:
 
 def _ensure_key_pair(path: Path, cluster_name: str) -> None:
     """Create a key pair if there is no private key, and the public key if it is missing or does not match."""
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
     try:
         key = serialization.load_ssh_private_key(path.read_bytes(), password=None)
     except FileNotFoundError:
@@ -371,8 +367,6 @@ def _ensure_key_pair(path: Path, cluster_name: str) -> None:
 
 def _derive_public_key(private: str, cluster_name: str) -> str:
     """Return the public half of a private key, or "" if the text is not a private key."""
-    from cryptography.hazmat.primitives import serialization
-
     try:
         return _format_public_key(serialization.load_ssh_private_key(private.encode(), password=None), cluster_name)
     except ValueError:
@@ -380,8 +374,6 @@ def _derive_public_key(private: str, cluster_name: str) -> str:
 
 
 def _format_public_key(key: SSHPrivateKeyTypes, cluster_name: str) -> str:
-    from cryptography.hazmat.primitives import serialization
-
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
     return f"{public.decode()} mesosctl-{cluster_name}"
 

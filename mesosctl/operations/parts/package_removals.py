@@ -8,8 +8,6 @@ The real installation may remove a package only if its removal was predicted, an
 removal.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ restart, from the agents that run Marathon's tasks. So the Marathons and the age
 is restarted. Marathon then registers before the agents do, and the agents take over its new principal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ The copy is a separate file in the cluster's state folder, on the machine where 
 secrets are in `secrets.json` in the same folder.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping
 from dataclasses import replace

@@ -3,8 +3,6 @@
 `start-cluster`, `restart`, `stop-cluster` and other operations apply these steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

@@ -6,8 +6,6 @@ share a batch. The size of a batch is limited by the free room on the other agen
 can spare.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

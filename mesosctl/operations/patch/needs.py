@@ -4,8 +4,6 @@ The script `needs.sh` finds the answers on each host. It also reports two marker
 interrupted command had got.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ At the end, apps that the drains have left on a single host can be spread again.
 Marker files on the hosts record requested reboots and drains, so that an interrupted command can be resumed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ A host's "turn" consists of its OS updates and its reboot. Before the reboot, th
 move to other agents. Here, a "server" is a host with any role besides the agent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ Spreading is a partial drain of that agent: some instances get replacements else
 ready. The app's definition does not change, and its other instances keep running.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 

@@ -5,8 +5,6 @@ which means that its tasks move to other agents. A turn ends when the host's ser
 on the hosts (see `needs.py`) let a later run continue after an interruption.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ stopped.
 A "former Marathon" is an earlier registration of Marathon with the masters, under another framework id.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 import time

@@ -10,8 +10,6 @@ Docker app with a secret.
 The module also lists what will work differently, for the operator to accept.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

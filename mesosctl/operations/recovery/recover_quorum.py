@@ -9,8 +9,6 @@ The inventory is written last. Until then the inventory still lists the lost hos
 command again to continue an interrupted recovery.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

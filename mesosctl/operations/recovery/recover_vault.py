@@ -5,8 +5,6 @@ rebuilt, and a new CA is needed. This module reads the old generation from the h
 rotation had just begun. `secure.rotate_secrets` then finishes that rotation.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections import Counter
@@ -172,7 +170,7 @@ def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | N
             seeds = json.loads(master[SEEDS] or "{}")
             generations = _parse_generations(cluster, master, seeds.get("generations", ()))
             revoked = vault.parse_revocations(seeds.get("revoked", ()))
-        except (ValueError, LookupError, TypeError, AttributeError):
+        except ValueError, LookupError, TypeError, AttributeError:
             continue
         if generations:
             return vault.add_new_generation(Vault(generations, {}, vault.generate_password(), revoked=revoked), cluster)

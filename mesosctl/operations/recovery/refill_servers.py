@@ -8,8 +8,6 @@ are started as the survivors need for a quorum. Once there is a leader, an ordin
 rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -23,7 +21,7 @@ from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.recovery_steps import make_stop_steps, run_steps
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun
-from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
@@ -153,7 +151,7 @@ def _require_same_members(context: ClusterReader, servers: Minority) -> None:
             )
 
 
-def _select_hosts(context: Reader, names: tuple[str, ...]) -> Reader:
+def _select_hosts[Reader: ClusterReader](context: Reader, names: tuple[str, ...]) -> Reader:
     """Return a context for these hosts, in which the safety checks of `OVERRIDDEN_CHECKS` are overridden."""
     return context.on(*map(context.cluster.host, names)).waiving(*OVERRIDDEN_CHECKS)
 

@@ -11,8 +11,6 @@ A backup from mesosctl's own implementation of Mesos can also be restored into a
 module `outgrowing` first adapts the backup for that move.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace

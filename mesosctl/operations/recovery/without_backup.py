@@ -8,8 +8,6 @@ The second call must know which tasks to kill. So the first call stores the form
 ZooKeeper, where they are called "abandoned".
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

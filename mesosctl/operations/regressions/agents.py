@@ -1,7 +1,5 @@
 """Checks restarted agents before further agents follow: a new task starts, and the old tasks have survived."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Without the copies, the run after a failed or interrupted change would take the damage for the cluster's usual state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from enum import StrEnum

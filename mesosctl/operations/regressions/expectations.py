@@ -1,7 +1,5 @@
 """Decides which abilities of the baseline can be expected while a change has reached only some services."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 

@@ -10,8 +10,6 @@ A run may find the baseline of an earlier run that failed or was interrupted. Tw
 A question that gets no answer stops any run but a repair, and its subject stays in the baseline for the next run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from copy import deepcopy
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Takes a cluster's baseline, waits for its abilities after a restart, and reports those that stay missing."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence

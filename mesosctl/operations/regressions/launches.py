@@ -3,8 +3,6 @@
 The requests go through an SSH tunnel to the leader's host, so they need no login to an agent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Tells the operator what a change has broken, which settings it changed, and where they are in place."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Asks a cluster what it can do, while some hosts have their installed settings and others those of the inventory."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

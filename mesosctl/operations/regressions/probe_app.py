@@ -3,8 +3,6 @@
 Like the listing of the apps, the requests are made on one of Marathon's hosts, with the password that is stored there.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time

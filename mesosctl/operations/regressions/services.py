@@ -1,7 +1,5 @@
 """Derives the services' abilities from the hosts' answers to the script of `mesosctl status`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

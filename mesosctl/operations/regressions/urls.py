@@ -4,8 +4,6 @@ Each ingress host connects to its own address in the cluster, so the ingress see
 request has a password, uses a proxy or follows a redirect. Whatever status the app itself answers counts as success.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, zip_longest
 from urllib.parse import urlsplit

@@ -3,8 +3,6 @@
 These questions take seconds, so each is asked only if the operation changes the service that it is about.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 

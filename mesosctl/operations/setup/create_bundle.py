@@ -4,8 +4,6 @@ The operation downloads the software that the cluster needs, and any further pac
 everything to one file, the "bundle". It runs on the operator's machine, and changes no host.
 """
 
-from __future__ import annotations
-
 import hashlib
 import tempfile
 from collections.abc import Callable, Iterator, Sequence

@@ -4,8 +4,6 @@ Each host gets a subfolder that mirrors its root directory. A file that would ta
 copy is written only once, to the subfolder `_shared`.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 from collections import Counter

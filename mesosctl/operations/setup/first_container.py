@@ -3,8 +3,6 @@
 Afterwards, a mark on the tested agent spares later starts the test. A failed or interrupted test leaves no mark.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.engine.probe import ask_without_failing

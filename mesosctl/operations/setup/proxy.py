@@ -7,8 +7,6 @@ Before the settings change, a safety check in `proxy_gate` lets the hosts send t
 request is called a "trial". The proxy's user name and password are its "login".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from urllib.parse import quote
@@ -23,7 +21,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.report import Report, Status
 from mesosctl.operations import proxy_gate
 from mesosctl.operations.base import Impact, Outcome, Plan, PlannedRun, StepsOperation
-from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
+from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.setup import remaining_overrides
 from mesosctl.operations.setup.restored_proxies import announce_restored_proxies
 from mesosctl.settings.formats import PROXY_ADDRESS, ProxyAddress
@@ -32,6 +30,7 @@ from mesosctl.tasks import Effect, Stage
 from mesosctl.tasks.proxy import advice as proxy_advice
 from mesosctl.tasks.proxy import agent, services
 from mesosctl.tasks.proxy import configuration as proxy_configuration
+lazy from mesosctl.inspection.proxy import proxy_processes
 
 STEPS = (
     Step(Stage("proxy", "Proxy settings", ("proxy",)), proxy_configuration.resources),
@@ -131,7 +130,7 @@ def parse_proxy_argument(url: str) -> ProxyAddress:
     return address
 
 
-def _select_same_hosts(context: ClusterReader, edited: Reader) -> Reader:
+def _select_same_hosts[Reader: ClusterReader](context: ClusterReader, edited: Reader) -> Reader:
     """Return the `edited` context, limited to the hosts that `--limit` has selected in `context`."""
     return edited.on(*(edited.cluster.host(host.name) for host in context.limit.hosts))
 
@@ -265,8 +264,6 @@ def warn_of_outdated_apps(context: ClusterWriter) -> None:
     agents = [context.cluster.host(name) for name in sorted(changed & hosts_with_agent)]
     if not agents:
         return
-
-    from mesosctl.inspection.proxy import proxy_processes  # most runs need no client of Marathon
 
     with context.on(*agents).open_run() as run:
         running = proxy_processes.gather(run, with_tasks=True)

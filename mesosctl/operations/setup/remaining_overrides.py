@@ -1,7 +1,5 @@
 """Tells the operator about the overriding proxy settings that `proxy set` or `bootstrap` leaves in effect."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple

@@ -6,8 +6,6 @@ In some files, mesosctl manages only a block or a single line, and the rest of t
 rendered as the file `PATH.block-NAME`, and such a line as `PATH.setting-KEY`.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.file_command import FileCommand

@@ -15,8 +15,6 @@ The ordinary steps undo only what the inventory declares now. `_list_leftovers` 
 roles and settings.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Tells the operator which older proxies `proxy unset` brings back, and whether they still answer."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Implements `mesosctl selinux set`, which changes the hosts' SELinux mode without running the rest of a bootstrap."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.engine.step import Step

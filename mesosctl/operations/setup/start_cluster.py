@@ -1,7 +1,5 @@
 """Implements `mesosctl start-cluster`, which starts the services that `bootstrap` has installed on the hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

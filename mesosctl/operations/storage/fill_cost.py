@@ -8,8 +8,6 @@ are deleted first. Entries that are *claimed*, which means reserved for an app's
 are less than a day old are deleted only if the disk gets full.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ An entry belongs to one backup or tar file, and ends when the command succeeds. 
 the data again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Removing a host resets it, which deletes all volumes in the agent's work directo
 renamed into a folder that the reset does not touch.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

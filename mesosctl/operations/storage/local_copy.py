@@ -9,8 +9,6 @@ volume into a tar file, which it unlinks but keeps open. A volume that is a whol
 clone would have to lie inside such a volume, where the task could change it.
 """
 
-from __future__ import annotations
-
 import secrets
 import shlex
 import threading
@@ -100,7 +98,7 @@ class LocalCopy:
         self._send_order(COPY)
         self._read_answer()
 
-    def read(self) -> Generator[bytes, None, None]:
+    def read(self) -> Generator[bytes]:
         """Yield the copy as a tar stream. Raises CopyError at the end if the stream is incomplete."""
         self._send_order(SEND)
         yield from self._pipe.rest()

@@ -3,8 +3,6 @@
 `volume_moves.give_up_volumes` sets the hold. `restore --app` and `volume import` end it after filling new volumes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The code that deletes folders never enters a mount. But it would fail halfway th
 have already stopped. So plans look for mounts first.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase

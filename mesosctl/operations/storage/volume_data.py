@@ -11,8 +11,6 @@ everything else. In addition, this module always unpacks into a new directory th
 is then *disarmed*: its device files are deleted, and its set-ID bits are cleared.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
@@ -144,7 +142,7 @@ def count_bytes(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> 
         yield chunk
 
 
-def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
+def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False) -> Generator[bytes]:
     """Yield the contents of a volume as a tar stream. The volume's agent need not be running.
 
     Raises MesosctlError at the end if the stream is incomplete, or if files changed while they were read. With

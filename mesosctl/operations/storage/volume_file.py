@@ -10,8 +10,6 @@ The exported file is a tar file that carries its own checksum. Any tar program c
 Ordinary tar files without a checksum can be imported too.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

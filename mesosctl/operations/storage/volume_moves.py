@@ -26,8 +26,6 @@ Invariants:
 - After the switch, one of the two sites is released only if the other site's agent has just reported its volumes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 

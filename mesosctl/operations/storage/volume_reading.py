@@ -5,12 +5,9 @@ first copied on that disk (`local_copy.py`), and the instance starts again befor
 instance stays stopped for the whole transfer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
-from typing import TypeVar
 
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError
@@ -20,8 +17,7 @@ from mesosctl.operations.storage.volume_data import read_volume
 from mesosctl.operations.storage.volume_users import Pauses
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
-Written = TypeVar("Written")
-Stream = Generator[bytes, None, None]
+Stream = Generator[bytes]
 
 READING_INTERRUPTED = "An unfinished file is not kept. Stopped instances start again by themselves."
 """The advice that is shown after an interruption."""
@@ -90,7 +86,7 @@ class VolumeReader:
                 )
             yield [copy_scripts.enter_context(closing(stream)) for stream in streams]
 
-    def retry_on_lost_copy(self, write: Callable[[], Written]) -> Written:
+    def retry_on_lost_copy[Written](self, write: Callable[[], Written]) -> Written:
         """Call `write` until it completes without losing a local copy, and return its result.
 
         `write` reads the volumes and writes the output file. Each call must write that file from the beginning.

@@ -14,8 +14,6 @@ The scripts get three variables. `volume` is the volume's path, and `folder` is 
 matches the name of FOLDER, and the folder names of the volume's other fillings.
 """
 
-from __future__ import annotations
-
 import secrets
 import shlex
 import time

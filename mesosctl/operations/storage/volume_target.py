@@ -4,8 +4,6 @@
 downtime.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Sequence

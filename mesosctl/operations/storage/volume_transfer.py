@@ -8,8 +8,6 @@ Two kinds of volumes need special treatment:
   former id become "orphans". No instance can use an orphan, even if Marathon still lists it as the instance's volume.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

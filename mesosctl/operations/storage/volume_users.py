@@ -4,8 +4,6 @@ Two sources are combined. Each agent reports its tasks and volumes, as `Holdings
 have persistent volumes, and calls each a `Resident`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass

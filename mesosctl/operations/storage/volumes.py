@@ -8,8 +8,6 @@ of the future volume's persistence id, which is Mesos' id of a volume. The agent
 with the claim. The first volume that matches starts with the entry's data.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ what it could before (see `operations/regressions`). If a host stops answering, 
 `mesosctl upgrade` uses this module, and so does a `mesosctl bootstrap` that changes the version.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 

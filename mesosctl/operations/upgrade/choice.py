@@ -6,8 +6,6 @@ tarball or a package with a version, and mesosctl's own Mesos always has the ver
 with the fixed version.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

@@ -6,8 +6,6 @@
 - If the quorum needs voters that the rollback cannot start, the rollback is refused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

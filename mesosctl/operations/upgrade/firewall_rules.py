@@ -1,7 +1,5 @@
 """Opens the ports that a new version needs before its services start, and closes them again in a rollback."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ That is whatever else `bootstrap` of the new release would change, such as the p
 Nothing here may refuse to finalize, because several other refusals name that command as the way out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -4,10 +4,10 @@ If a host runs this release of mesosctl already, only `upgrade` replaces its lib
 which the control machine has no other libraries than its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
+
+lazy from packaging.version import InvalidVersion, Version
 
 from mesosctl.errors import RefusedError
 from mesosctl.facts.runtime import InstalledRuntime
@@ -18,6 +18,7 @@ from mesosctl.problems.refusals import refuse
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
 from mesosctl.tasks.mesos.package import find_bundle, find_installed_runtime
+lazy from mesosctl.distribution import bundled
 
 
 class LibraryChange(NamedTuple):
@@ -29,8 +30,6 @@ class LibraryChange(NamedTuple):
 
     @property
     def is_downgrade(self) -> bool:
-        from packaging.version import InvalidVersion, Version  # slow to import
-
         try:
             return Version(self.offered) < Version(self.installed)
         except InvalidVersion:
@@ -81,8 +80,6 @@ def compare_runtimes(context: ClusterReader) -> dict[str, RuntimeComparison]:
 
     The safety checks must have run before, because they take the runtime out of an offline bundle.
     """
-    from mesosctl.distribution import bundled  # slow to import
-
     # Nothing is packed for new hosts, whose Python may depend on what an offline bundle offers.
     selected = (host.name for host in context.limit.hosts if host.name in context.facts)
     facts = {name: context.facts[name] for name in selected if context.facts[name].runtimes}

@@ -4,8 +4,6 @@
 On each host, a package is changed right before the restart of the first service that uses the package.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

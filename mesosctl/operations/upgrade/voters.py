@@ -1,7 +1,5 @@
 """Tells whether ZooKeeper and the masters keep their quorum while an upgrade or a rollback restarts them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping, Sequence, Set
 

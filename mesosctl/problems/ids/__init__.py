@@ -7,8 +7,6 @@ in docs/reference/checks.md are generated from them, so links are relative to th
 A reader sees one explanation at a time, and may know nothing about Mesos. So each text explains its own terms.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 from mesosctl.support.frozen import frozen

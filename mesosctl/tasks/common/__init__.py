@@ -4,8 +4,6 @@ Nothing in this folder imports a component. This module has the small helpers: f
 ZooKeeper's URL.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Credentials, DeclaredCluster, Host, Role
 from mesosctl.model.addresses import AddressKind

@@ -12,8 +12,6 @@ The commands' shell code consists of the script `former_version.sh`, followed by
     former_bring_back SERVICE   restores a service's files
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from mesosctl.facts import Facts

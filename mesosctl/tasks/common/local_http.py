@@ -4,8 +4,6 @@ The commands become part of the scripts that mesosctl runs over SSH. They need o
 host has an HTTP client. A long response can be "packed" on the host into a single word, with gzip and base64.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json
@@ -85,7 +83,7 @@ def unpack_json_object(word: str) -> dict[str, Any]:
     try:
         text = gzip.decompress(base64.b64decode(word)).decode()
         return dict(json.loads(text[text.index("{") :]))
-    except (OSError, EOFError, ValueError):
+    except OSError, EOFError, ValueError:
         return {}
 
 
@@ -100,7 +98,7 @@ def unpack_response(word: str) -> tuple[int, Any]:
     try:
         headers, _, body = gzip.decompress(base64.b64decode(word)).partition(b"\n\n")
         return int(headers.split()[1]), json.loads(body)  # the status is the second word, as in `HTTP/1.0 200 OK`
-    except (OSError, EOFError, ValueError, IndexError):
+    except OSError, EOFError, ValueError, IndexError:
         return 0, None
 
 

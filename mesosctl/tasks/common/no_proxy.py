@@ -10,8 +10,6 @@ the sake of the other tools, the nodes' addresses are listed one by one. Java su
 no networks.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import math
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Lets a component, such as SELinux, show the operator a message about a host in the report of a run."""
 
-from __future__ import annotations
-
 from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 

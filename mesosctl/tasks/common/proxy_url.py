@@ -3,8 +3,6 @@
 The URLs include the proxy's user name and password, percent-encoded as in RFC 3986.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from mesosctl.model import Cluster, Proxy, ProxyUrl

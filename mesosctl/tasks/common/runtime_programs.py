@@ -6,8 +6,6 @@ Each service also has its own module, which configures it. Declaring the program
 import cycle: they import helpers that need the list of all programs, such as the code that builds a release.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import Host, Role, vault
 from mesosctl.shared.logins import LoginKind
 from mesosctl.support.frozen import frozen

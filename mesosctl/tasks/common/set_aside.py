@@ -5,8 +5,6 @@ server then sets the item aside: it keeps the item, but carries on without it. I
 operator can repair or delete them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict
 from typing import Any

@@ -1,7 +1,5 @@
 """Applies the inventory's `unmanaged_files`, the list of files that mesosctl leaves to another program."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from mesosctl.model import Cluster

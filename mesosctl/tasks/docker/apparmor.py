@@ -5,8 +5,6 @@ and whenever one of them is upgraded. Podman and LXC also confine their containe
 parser is copied out of its package, into a folder that is only on dockerd's PATH.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

@@ -10,8 +10,6 @@ host of the cluster, a proxy or a name server. On a new agent, the host's static
 chooses a different network, which becomes the `bip` (bridge IP) in daemon.json.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
@@ -108,7 +106,7 @@ def _find_bridge_networks(cluster: Cluster, host: Host, facts: Facts) -> list[IP
     if any(key in settings for key in BRIDGE_SETTINGS):
         try:
             return [IPv4Interface(settings["bip"]).network]
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             return []
 
     # A bridge that is left over from an earlier start keeps its network. Otherwise the choice depends on Docker's

@@ -4,8 +4,6 @@ The image is made from the host's own shell and deleted afterwards, so the test 
 site's software. The container gets the engine's defaults: its runtime, limits, network and log driver.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from mesosctl.resources.program import read_compact_script

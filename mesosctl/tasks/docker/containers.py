@@ -7,8 +7,6 @@ keeps running without a task, and still occupies its ports and volumes. Such a c
 The shell functions are in `containers.sh`.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability

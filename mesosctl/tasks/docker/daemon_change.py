@@ -5,8 +5,6 @@ The content has three layers: the site's own settings, what mesosctl derives (th
 so a key that has left the inventory returns to the value beneath it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Parses and edits the text of daemon.json, the configuration file of the Docker engine."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """The table of Docker's settings, which says what a change of each one needs, and how the daemon reports it."""
 
-from __future__ import annotations
-
 from enum import IntEnum, auto
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Tells the operator about the effects of a `DaemonChange` that its diff does not show."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.facts.docker import DockerFacts

@@ -5,8 +5,6 @@ restarts. If the daemon rejects the file, or containers or the site's units no l
 the old one.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 

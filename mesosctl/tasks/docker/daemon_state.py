@@ -8,8 +8,6 @@ docker-mirrors            the registry mirrors that mesosctl has added to the si
 docker-live-restore       `on` if mesosctl has added live-restore, `declared` if only `docker.settings` has
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from dataclasses import asdict, field, fields

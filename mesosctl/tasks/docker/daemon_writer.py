@@ -3,8 +3,6 @@
 A host gets its file only in its own turn of a rolling restart, so a rejected file reaches no further host.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Such a container may be long retired. It would write to its volumes again, and its ports would bypass the firewall.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from mesosctl.facts.docker_start import DormantContainer

@@ -7,8 +7,6 @@ is where the inventory wants the packages to come from. The engine's "origin" is
 came from. On a host without an engine, the origin is taken to be the source.
 """
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.facts import Facts

@@ -4,8 +4,6 @@ Every running setting that is not saved causes a refusal, whatever its kind. Ban
 temporary anyway. What other programs put back after a reload causes nothing.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -8,8 +8,6 @@ A drop-in keeps bridged traffic flowing. The rest needs a decision by the site, 
 Docker's settings is judged in the same way, but is refused only for a harm that the present settings do not have.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping

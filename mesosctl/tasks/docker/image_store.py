@@ -5,8 +5,6 @@ with `data-root` gets Docker's classic store. Like the bridge's network, that ch
 site had made it.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.tasks.docker.daemon_json import Settings
 from mesosctl.tasks.docker.daemon_keys import (

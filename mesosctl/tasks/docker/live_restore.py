@@ -13,8 +13,6 @@ With live-restore, Docker does not stop its containers when the host shuts down,
 abruptly. A systemd drop-in therefore turns the setting off again at shutdown.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Docker gives containers an MTU of 1500, whatever the host's own network allows. 
 drop larger packets silently. Small requests from a container then work, but downloads hang.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from mesosctl.facts import Facts

@@ -1,7 +1,5 @@
 """Gives Docker the CA certificates of private registries. That needs no restart."""
 
-from __future__ import annotations
-
 import re
 from urllib.parse import urlsplit
 

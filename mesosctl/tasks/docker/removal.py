@@ -4,8 +4,6 @@ An engine that mesosctl has installed is uninstalled. One that it has only start
 site has containers or units on it.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 

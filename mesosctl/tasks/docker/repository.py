@@ -8,8 +8,6 @@ an apt source for the same repository, mesosctl adds none, because apt refuses a
 different keys. The file formats are described in sources.list(5) and dnf.conf(5).
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 from urllib.parse import urlsplit
 

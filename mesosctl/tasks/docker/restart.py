@@ -25,8 +25,6 @@ The resources' shell code uses these names, most of them from `restart.sh` and `
     $w                  1 if the host may be changed, and 0 in a dry run
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts

@@ -4,8 +4,6 @@ This happens at the end of a run, because a ZooKeeper server that leaves the clu
 others have restarted without it. The module `opening` adds the rules.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.facts.firewall import FirewallRule
 from mesosctl.model import Cluster, Host

@@ -4,8 +4,6 @@ The shell functions are in `edit.sh`, next to this file. The modules `opening` a
 commands.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable
 

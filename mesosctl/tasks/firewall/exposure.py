@@ -4,8 +4,6 @@ The cause is always a rule that mesosctl did not add. For example, the default f
 the service `cockpit` on port 9090, and Prometheus uses the same port. `mesosctl check` reports such ports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

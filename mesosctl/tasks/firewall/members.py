@@ -5,8 +5,6 @@ changes for them, which the operator has not asked to apply. "Filter" means both
 and the rules that mesosctl has added to firewalld or ufw.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shlex

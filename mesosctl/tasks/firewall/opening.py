@@ -5,8 +5,6 @@ when a new host first connects to the existing hosts, their firewalls already ad
 obsolete rules.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.facts.firewall import FirewallRule
 from mesosctl.model import Cluster, Host

@@ -5,8 +5,6 @@ exposes it. That is refused before a host gets the rules, and is a warning after
 from the inventory, because they must not depend on what happens to run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts

@@ -5,8 +5,6 @@ their own, which is evaluated before Docker rewrites the destination. It covers 
 Docker, firewalld and ufw leave that table alone. It only drops packets, so it admits nothing that they refuse.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from mesosctl.facts import Facts

@@ -3,20 +3,15 @@
 `task_port_filter` enforces these decisions. `check` and the commands that deploy an app report them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address, ip_network
-from typing import TYPE_CHECKING
 
 from mesosctl.model import DeclaredCluster, FirewallMode, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.task_ports import ALWAYS
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks import ports
-
-if TYPE_CHECKING:
-    from mesosctl.facts import Facts
+lazy from mesosctl.facts import Facts
 
 PRIVATE_NETWORKS = (
     *("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16"),

@@ -5,8 +5,6 @@ module builds the ACME part of the controller's settings. It also turns failed o
 `mesosctl status` and `doctor`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime

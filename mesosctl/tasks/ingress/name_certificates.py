@@ -1,10 +1,11 @@
 """Tells whether an app's host name has a certificate that a client would accept, or will have one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from datetime import UTC, datetime
+
+lazy from cryptography import x509
+lazy from cryptography.exceptions import InvalidSignature
 
 from mesosctl.model import Cluster, Role
 from mesosctl.security.certificates import read_dns_names
@@ -17,9 +18,6 @@ def find_flaw(pem: str, name: str, own_cas: str = "") -> str:
 
     The signature is checked only if the issuer is one of `own_cas`, because nobody knows which other CAs clients trust.
     """
-    from cryptography import x509
-    from cryptography.exceptions import InvalidSignature
-
     if not covers(read_dns_names(pem), name):
         return "the certificate is not for this name"
     certificate = x509.load_pem_x509_certificate(pem.encode())

@@ -4,8 +4,6 @@ Marathon reads the file again when it changes, so a renewal restarts nothing. `r
 explains its format.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from mesosctl.facts import Facts

@@ -5,8 +5,6 @@ output into a `MarathonState`. Then it combines the states of all hosts into a `
 `COMPONENT`, at the end of the module.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict, replace
 from urllib.parse import quote

@@ -9,8 +9,6 @@ The module `flags` decides the values of the flags. Credentials are passed as en
 for `--x`), so that the process list does not show them.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A diagnosis explains why an app or pod is failing, waiting or unhealthy. Only th
 this endpoint; Apache's does not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

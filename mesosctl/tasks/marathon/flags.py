@@ -4,8 +4,6 @@ The module `configuration` writes the flags into Marathon's start script. Here t
 and a flag without a value (a switch) has the value "".
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, TaskLimits
 from mesosctl.model.distribution import MesosKind

@@ -6,20 +6,15 @@ those agents for other frameworks, and stays as it is. The two cases look alike 
 choice is stored in the cluster record. The inventory's own `enable_features` overrides it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from mesosctl.model import Cluster, DeclaredCluster, Host, Role
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.support.text import host_list
-
-if TYPE_CHECKING:
-    from mesosctl.facts import Facts
+lazy from mesosctl.facts import Facts
 
 FEATURE = "gpu_resources"
 KEY = "marathon.flags.enable_features"

@@ -4,18 +4,13 @@ Marathon reads it only when it starts. So mesosctl writes a checksum, the *stamp
 Marathon. The stamp also tells the safety checks whether a keystore is new.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
-from typing import TYPE_CHECKING
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File, FileReverted, Resource
-
-if TYPE_CHECKING:
-    from mesosctl.shared.keystore import Keystore
+lazy from mesosctl.shared.keystore import Keystore, parse_keystore
 
 
 def get_trusted_cas(cluster: Cluster) -> str:
@@ -47,8 +42,6 @@ def _compute_stamp(cluster: Cluster, facts: Facts) -> str:
 
 def load(cluster: Cluster, facts: Facts) -> Keystore:
     """Return the content of a host's keystore. Raises ValueError."""
-    from mesosctl.shared.keystore import parse_keystore  # slow to import
-
     if not facts.tls.keystore:
         raise ValueError("the file is missing or empty")
     password = cluster.marathon.flags.get("ssl_keystore_password")

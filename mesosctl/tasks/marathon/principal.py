@@ -6,8 +6,6 @@ first makes a master forget the old principal, and the second waits for Marathon
 `operations/parts/principal.py` runs them in the right order.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

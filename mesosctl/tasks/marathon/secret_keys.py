@@ -3,8 +3,6 @@
 Marathon reads the file each time it needs a key, so a change restarts nothing.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.secret_keys import FILE, format_keys, merge_keys

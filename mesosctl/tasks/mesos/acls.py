@@ -10,8 +10,6 @@ The format is described under "Authorization" in the documentation of Apache Mes
 and a rule whose object has the type NONE denies the action.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -6,8 +6,6 @@ Most of the functions serve `status`. They build the shell code that examines th
 into an `AgentState`, and derive problems from that state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from mesosctl.facts import Facts

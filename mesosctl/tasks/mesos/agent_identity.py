@@ -11,8 +11,6 @@ An agent that cannot accept its new flags must be "renewed": it forgets its id, 
 `safety_checks/agents.py` refuses a renewal that would lose tasks or data.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ agent flags and the cgroup that Clusterd needs in order to run. The other module
 install and configure Mesos.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts

@@ -8,8 +8,6 @@ Master and agent treat the environment variable `MESOS_x` as the flag `--x`. The
 the templates in `templates/usr/local/etc/mesos` show what the files look like.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

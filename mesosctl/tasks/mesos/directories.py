@@ -8,8 +8,6 @@ service's data, it deletes only what matches these patterns. A pattern for a dir
     name/-         the directory, but only if it is empty
 """
 
-from __future__ import annotations
-
 from pathlib import PurePosixPath
 from typing import NamedTuple
 

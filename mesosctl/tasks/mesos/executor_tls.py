@@ -12,8 +12,6 @@ host's own certificate (certificate.pem) and the cluster's CAs (ca.pem). The cod
 date, which is a list of the files that mesosctl has created.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

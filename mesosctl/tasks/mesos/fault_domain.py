@@ -3,8 +3,6 @@
 Mesos calls such a pair a fault domain. Frameworks use it to spread their tasks.
 """
 
-from __future__ import annotations
-
 import json
 
 from mesosctl.model import Cluster, Host, Role

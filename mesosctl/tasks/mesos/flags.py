@@ -5,8 +5,6 @@ Apache Mesos or the bundled runtime. Both read the same files, but only the bund
 Such a flag may be set only after `cluster.can(Capability.X)` has confirmed that the cluster's programs support it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import takewhile
 

@@ -5,8 +5,6 @@ programs do not notice, but no new task or service can start. So `mesosctl statu
 interpreter to see whether it still works.
 """
 
-from __future__ import annotations
-
 from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 

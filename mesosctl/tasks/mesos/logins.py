@@ -12,8 +12,6 @@ Logins come from three places: the users of `mesosctl user`, the inventory's `me
 cluster's vault. The passwords of agents and other programs are derived from the vault's secrets.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

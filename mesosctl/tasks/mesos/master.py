@@ -5,8 +5,6 @@ the master on one host. `parse_status` turns their output into a `MasterState`. 
 all masters into a `MastersHealth`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

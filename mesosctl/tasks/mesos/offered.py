@@ -7,8 +7,6 @@ An agent normally measures the disk space of its work_dir itself, but not if the
 lists the work_dir's space, with the size that the agent would have measured.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping
@@ -66,7 +64,7 @@ def parse_amounts(text: str) -> dict[str, str]:
     """
     try:
         return dict(map(parse_resource_json, json.loads(text)))
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         pairs = (part.partition(":") for part in text.split(";") if part.strip())
         return {name.strip(): "".join(value.split()) for name, _, value in pairs}
 

@@ -1,7 +1,5 @@
 """Installs Mesos from apt or RPM packages, such as the packages of Clusterd, a fork of Apache Mesos."""
 
-from __future__ import annotations
-
 import hashlib
 
 from mesosctl.facts import Facts

@@ -8,8 +8,6 @@ in `current`. So replacing one symlink activates a new release, and running proc
 started from. The previous release is kept, so that a rollback needs no upload.
 """
 
-from __future__ import annotations
-
 import functools
 import posixpath
 from collections.abc import Iterator

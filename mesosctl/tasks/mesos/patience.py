@@ -6,8 +6,6 @@ without their agent, and after a week without Marathon. Every release of the run
 inventory override them. See docs/reference/timeouts.md.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 

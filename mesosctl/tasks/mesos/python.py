@@ -4,8 +4,6 @@ If a host already has an interpreter that is new enough and complete, the runtim
 the operating system's Python package.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

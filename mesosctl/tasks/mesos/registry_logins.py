@@ -3,8 +3,6 @@
 They are written to a file in the format of Docker's config.json, which the agent reads when it pulls an image.
 """
 
-from __future__ import annotations
-
 import json
 
 from mesosctl.model import Cluster, Host, Role

@@ -4,8 +4,6 @@ The previous release is kept, so that going back to it needs no upload. While an
 release from before that upgrade is kept too. Any other release is kept for as long as an executor runs from it.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.purpose import Purpose, Topic

@@ -5,8 +5,6 @@ systemd units, start scripts and checks need to know only one place. Each link i
 what mesosctl has created, so that only those links are removed later.
 """
 
-from __future__ import annotations
-
 from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 

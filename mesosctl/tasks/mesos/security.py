@@ -8,8 +8,6 @@ the agent's host, and never leaves the host.
 A secured cluster also has *login files*, if it runs mesosctl's own implementation of Mesos (`logins.uses_login_files`).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

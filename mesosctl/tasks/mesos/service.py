@@ -8,8 +8,6 @@ The second half returns shell commands for readiness checks and for `mesosctl st
 as `/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/endpoints.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import NamedTuple

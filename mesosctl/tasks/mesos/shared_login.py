@@ -6,8 +6,6 @@ inventory stops doing so, an agent can switch to its own credential only once al
 masters accept the shared credential for as long as any agent uses it, or would use it again after a rollback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 

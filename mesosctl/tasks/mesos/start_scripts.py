@@ -4,8 +4,6 @@ Apache's scripts do not know about the systemd units. They stop programs with `k
 again. The replacements are the scripts that ship with the bundled runtime.
 """
 
-from __future__ import annotations
-
 from mesosctl.resources.program import read_script
 from mesosctl.resources.types import File, FileReverted
 

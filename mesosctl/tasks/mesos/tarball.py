@@ -1,7 +1,5 @@
 """Tells whether a Mesos tarball contains Apache Mesos or the bundled runtime."""
 
-from __future__ import annotations
-
 import functools
 import re
 import tarfile
@@ -45,6 +43,6 @@ def _inspect_tarball(path: Path, modified_at: float) -> str:
                 if member.name.endswith(("/sbin/mesos-master", "/bin/mesos-master")) and member.isfile():
                     program = archive.extractfile(member)
                     return BUNDLED if program and b"mesosctl.runtime" in program.read(400) else APACHE
-    except (tarfile.TarError, OSError, EOFError):
+    except tarfile.TarError, OSError, EOFError:
         pass
     return APACHE

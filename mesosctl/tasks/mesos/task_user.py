@@ -4,8 +4,6 @@
 group of apps gets its own "group account". The agents create the group accounts when they need them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.model import Cluster, Host, Role

@@ -7,14 +7,17 @@ This module builds each program's web configuration file, in the format of "HTTP
 documentation. The programs read these files again for every connection, so replacing the secrets restarts nothing.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import hashlib
 import json
 from collections.abc import Iterable
 from datetime import datetime
+
+lazy import bcrypt
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+lazy from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -84,11 +87,6 @@ def make_gossip_identity(cluster: Cluster) -> str:
 
     Every run returns the same text, because the key is derived from the vault, and Ed25519 signs without randomness.
     """
-    # Imported late, because few commands need it.
-    from cryptography import x509
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-    from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-
     assert cluster.vault
     seed = cluster.vault.derive_passwords(f"{ALERTS_USER} gossip")[0]
     key = Ed25519PrivateKey.from_private_bytes(hashlib.sha256(seed.encode()).digest())
@@ -172,9 +170,6 @@ def _hash_with_bcrypt(salt_seed: str, generated_password: str) -> str:
     The salt is made from `salt_seed`, so that every run writes the same file. The lowest cost factor (04) is enough,
     because a generated password cannot be guessed.
     """
-    # Imported late, because few commands need it.
-    import bcrypt
-
     # A bcrypt salt has 22 characters. The last one carries only two bits, so it is fixed to a valid value.
     salt = base64.b64encode(hashlib.sha256(salt_seed.encode()).digest(), b"./")[:21] + b"."
     return bcrypt.hashpw(generated_password.encode(), b"$2b$04$" + salt).decode()

@@ -7,12 +7,12 @@ Several protected Alertmanagers "gossip": they talk to each other, so that only 
 For the file formats, see "Configuration" and "HTTPS and authentication" in Alertmanager's documentation.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
+
+lazy import yaml
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -260,6 +260,4 @@ def _build_email_config(mail: Mail) -> dict[str, Any]:
 
 def _dump_yaml(document: dict[str, Any]) -> str:
     # JSON would not do here: Alertmanager rejects JSON's escapes for characters beyond U+FFFF.
-    import yaml
-
     return yaml.safe_dump(document, sort_keys=False)

@@ -5,13 +5,13 @@ certificates, `parse_certificate_answers` parses that output, and `report_expiri
 certificates that expire soon.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
+
+lazy from cryptography import x509
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -23,6 +23,7 @@ from mesosctl.tasks.common.local_http import make_handshake_command
 from mesosctl.tasks.marathon import browser_certificate, own_keystore
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
+lazy from mesosctl.shared.keystore import format_chain
 
 _PRINT_CERTIFICATES = "sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p'"
 """A shell command that copies the certificates from PEM, and leaves out any private key."""
@@ -87,8 +88,6 @@ def list_declared_expiries(cluster: Cluster, host: Host, facts: Facts | None) ->
     if host.has(Role.MARATHON) and cluster.browser_certificate:
         chains.append(f"{BROWSER}\n{browser_certificate.get_pem(cluster)}")
     if host.has(Role.MARATHON) and cluster.own_keystore and facts:
-        from mesosctl.shared.keystore import format_chain  # slow to import
-
         with suppress(ValueError):
             chains.append(f"{KEYSTORE}\n{format_chain(own_keystore.load(cluster, facts).chain)}")
     return find_earliest_expiries(chains)
@@ -112,8 +111,6 @@ def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
 
     For a chain of the ingress, only the expiry of the first certificate is yielded.
     """
-    from cryptography import x509
-
     certificates = []
     for pem in _PEM.findall(chain):
         with suppress(ValueError):

@@ -5,8 +5,6 @@ commands that query Prometheus and Alertmanager on one host. `parse_status` pars
 `PrometheusState`. `judge_monitoring` combines the states of all monitoring hosts into a `MonitoringHealth`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -6,8 +6,6 @@ The named tuples here hold the values for the templates of prometheus.yml and ru
 The bundled programs serve metrics in Prometheus' format, but Apache Mesos does not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@
 backup. Times come from the hosts' clocks, so that a control machine with a wrong clock cannot silence the alert.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.host import SERVER_ROLES
 from mesosctl.resources.types import Command

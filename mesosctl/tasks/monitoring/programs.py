@@ -4,8 +4,6 @@ Each program comes from a Debian or Ubuntu package, unless the inventory names a
 reports why a host cannot get the programs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

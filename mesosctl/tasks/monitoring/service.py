@@ -9,8 +9,6 @@ documentation). Polling needs no change to ZooKeeper's configuration, so turning
 server.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import NamedTuple

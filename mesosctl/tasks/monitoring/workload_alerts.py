@@ -4,8 +4,6 @@ mesosctl's own Marathon evaluates each condition itself, and exports the result 
 turns each entry of `WORKLOAD_ALERTS` into an alerting rule on that metric.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

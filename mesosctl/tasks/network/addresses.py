@@ -19,8 +19,6 @@ The result for one host is a `ClusterAddress`, which the code calls a *place*. I
 of all hosts are also stored together, as `cluster.origins.learned.places`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

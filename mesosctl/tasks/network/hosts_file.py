@@ -4,8 +4,6 @@ Only names that DNS does not know are written. Debian's line for a host's own na
 harm, because ZooKeeper and Mesos are configured with IP addresses. For the format, see hosts(5).
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from mesosctl.facts import Facts

@@ -5,8 +5,6 @@ rejoin the cluster, and ZooKeeper accepts any server that knows the leader. Rout
 because somebody else may manage the firewall.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from mesosctl.facts import Facts

@@ -10,8 +10,6 @@ host's names later resolve to a new address, the host uses the new address witho
 inventory's name or the machine's host name is unusable, the host is configured with an IP address like any other host.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.addresses import is_address, is_loopback

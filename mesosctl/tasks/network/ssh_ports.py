@@ -3,8 +3,6 @@
 That port differs from the inventory's `ssh.port` if mesosctl logs in to the host through a forwarded port.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

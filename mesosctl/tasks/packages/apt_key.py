@@ -3,8 +3,6 @@
 The host downloads a key itself, with apt's own downloader, so the download goes through apt's proxy.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables

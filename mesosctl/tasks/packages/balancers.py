@@ -12,8 +12,6 @@ The packages are installed at one of two times:
   mesosctl may set up only that one service, and never call `resources`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from mesosctl.facts import Facts

@@ -1,7 +1,5 @@
 """Installs the OS packages that the inventory lists under `packages`, for the cluster or for single hosts."""
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.facts import Facts

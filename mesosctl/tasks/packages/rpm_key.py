@@ -3,8 +3,6 @@
 dnf downloads a key that it lacks by itself, but it never downloads a renewed version of a key that it already has.
 """
 
-from __future__ import annotations
-
 from mesosctl.model import Cluster
 from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Command

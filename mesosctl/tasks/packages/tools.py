@@ -4,8 +4,6 @@ Coreutils, sed, grep, awk, bash and systemd's tools are taken for granted, becau
 A tool that is already on the host is accepted, however it was installed.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from mesosctl.facts import Facts

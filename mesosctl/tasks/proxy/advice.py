@@ -4,8 +4,6 @@ mesosctl configures the proxy in several programs, such as wget, git and Docker.
 `cluster.proxy.tools` has the inventory's on/off switch for each program.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from urllib.parse import urlsplit
 

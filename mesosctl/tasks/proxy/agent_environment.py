@@ -5,8 +5,6 @@ exist, the agent's launcher reads /etc/profile.d/proxy.sh instead. So an operato
 `proxy.tools.profile`, and maintains that file by other means, still gives the agent a proxy.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster

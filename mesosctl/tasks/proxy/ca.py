@@ -5,8 +5,6 @@ all read. `ca.sh` has the shell functions. Each certificate gets a file of its o
 tools read only the first certificate in a file.
 """
 
-from __future__ import annotations
-
 import hashlib
 from shlex import quote
 

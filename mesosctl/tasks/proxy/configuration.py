@@ -3,8 +3,6 @@
 Each such program is a "tool", and `TOOLS` lists them. `proxy/tools/tool.py` explains their descriptions.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Brief, Purpose, Topic

@@ -5,8 +5,6 @@ of current Docker packages no longer read that file. mesosctl writes /etc/syscon
 still reads it. For the formats, see Environment= and EnvironmentFile= in systemd.exec(5).
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from urllib.parse import urlsplit
 

@@ -8,8 +8,6 @@ joins or leaves, because Docker rarely pulls images from a node. So if only the 
 but does not restart Docker. The new list takes effect at Docker's next restart.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ network, an IP address, or a name. A name matches itself and its subdomains, or 
 dot. Addresses and names may have a port. localhost and loopback addresses are always reached directly.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from urllib.parse import urlsplit
 

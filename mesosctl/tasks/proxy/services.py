@@ -6,8 +6,6 @@ configures these services completely, and so does not need the module.
 No function installs a service, or starts a stopped service.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.facts import Facts

@@ -5,8 +5,6 @@ addresses are reached through the proxy. It runs curl and Python for that, becau
 variables. `init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers all of this.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster

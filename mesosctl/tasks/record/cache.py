@@ -4,8 +4,6 @@ The cache is in the cluster's local *state folder*. All functions raise Mesosctl
 written.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -4,8 +4,6 @@ No single machine is sure to have the whole vault. The masters keep the password
 certificate. Only machines that run mesosctl have the CA's private key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

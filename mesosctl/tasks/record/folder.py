@@ -6,8 +6,6 @@ To tell which cluster owns the folder, this module compares the folder with `fac
 *routes*. A route is a server's address together with the way to reach the server over SSH.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -3,8 +3,6 @@
 A member is *unlisted* if the inventory no longer has it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ Commands use the folder of the former name until the servers have recorded the n
 nothing. The folder is then copied, and the original is marked as superseded.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress

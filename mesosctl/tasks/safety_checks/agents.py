@@ -7,8 +7,6 @@ its executors can no longer find each other.
 The checks compare the flags that an agent has now with the flags that the inventory would give it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

@@ -6,8 +6,6 @@ Several machines may manage one secured cluster. A machine's vault may be out of
 In every list of CAs or generations, the first item is in use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The types for declaring safety checks. The table of all checks is in this package's `__init__.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
 from mesosctl import tasks

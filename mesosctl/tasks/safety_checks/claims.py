@@ -8,8 +8,6 @@ the service. Files that are shared by design, such as /etc/hosts or Docker's set
 and so are not claimed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Refuses two settings that would delete data at once, and that are probably not what the operator means."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -5,8 +5,6 @@ Mesos has two types of data disks. A PATH disk is an ordinary directory. Its con
 deleted with that volume.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -4,8 +4,6 @@ The two have the same APIs, but cannot read each other's registry, agent checkpo
 another release of the same runtime is an upgrade, and is not refused here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -4,8 +4,6 @@ The inventory's `docker.source` says where the engine comes from. `docker` means
 the operating system's repositories. With `none`, mesosctl installs no engine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

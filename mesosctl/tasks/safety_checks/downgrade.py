@@ -1,7 +1,5 @@
 """Refuses to install this mesosctl's runtime in a cluster that runs a newer one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl import __version__

@@ -3,8 +3,6 @@
 The run does not change those servers, so the new host could not connect to them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from mesosctl.problems import Problem

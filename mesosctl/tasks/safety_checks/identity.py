@@ -15,8 +15,6 @@ A host that is configured with no server passes this check. Either the host is n
 software on it. Other safety checks detect the second case.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 

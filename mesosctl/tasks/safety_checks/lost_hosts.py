@@ -8,8 +8,6 @@ address too. So the run is refused if there is also a sign that the inventory is
 cluster's members, or it still lists the lost host as a host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -9,8 +9,6 @@ The checks refuse three mistakes:
 A host is declared in the lists of roles or in the mapping `hosts`, and the advice in the refusals differs accordingly.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -1,7 +1,5 @@
 """Refuses changes to Marathon that would make it lose its apps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -4,8 +4,6 @@ The checks refuse an inventory that drops a member with services or tasks, that 
 adds an unreachable ZooKeeper or master host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 

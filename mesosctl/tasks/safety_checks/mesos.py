@@ -12,8 +12,6 @@ run of mesosctl may change the set of masters or the quorum, but not both. The q
 "Changing the master quorum" in Mesos' "Operational Guide").
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping
 

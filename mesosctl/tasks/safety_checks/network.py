@@ -4,8 +4,6 @@ The checks stop a command if the other hosts cannot reach a host at its `address
 addresses that a host needs. `mesosctl check` uses the same functions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts

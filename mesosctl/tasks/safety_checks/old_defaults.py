@@ -1,7 +1,5 @@
 """Refuses to give a cluster new defaults that its operator has not chosen. `model/old_defaults.py` lists them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts

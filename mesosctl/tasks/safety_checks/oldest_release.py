@@ -4,11 +4,10 @@ This check is why the rest of mesosctl needs no code for older releases: `OLDEST
 conversions. Stored data are another matter. Those of every release still open.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator, Mapping
+lazy from importlib import metadata
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
@@ -105,8 +104,6 @@ def _format_steps(introduction: str, *commands: str) -> str:
 
 def _find_repository() -> str:
     """Return pip's URL of the Git repository that this mesosctl was installed from, or a placeholder."""
-    from importlib import metadata  # slow to import
-
     try:
         origin = json.loads(metadata.distribution("mesosctl").read_text("direct_url.json") or "{}")
     except metadata.PackageNotFoundError:

@@ -4,8 +4,6 @@ A new or changed certificate that does not work is refused. One that is already 
 the run does not make it worse, and may be needed for something else.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -17,6 +15,8 @@ from mesosctl.security.certificates import find_top_issuer, read_chain
 from mesosctl.tasks.marathon import browser_certificate, own_keystore
 from mesosctl.tasks.mesos.python import has_own_marathon
 from mesosctl.tasks.safety_checks.check import SurveyedRun
+lazy from mesosctl.security.handshake import find_rejection, try_handshake
+lazy from mesosctl.shared.keystore import format_chain
 
 
 def find_refusals(survey: SurveyedRun) -> Iterator[Problem]:
@@ -70,8 +70,6 @@ def _make_problem(subject: str, reason: str, fix: str, *, is_installed: bool) ->
 
 
 def _test_mesos_tls(cluster: Cluster, host: Host, facts: Facts) -> Problem | None:
-    from mesosctl.security.handshake import find_rejection  # slow to import
-
     if not (cluster.mesos.tls and host.key and host.key.value):
         return None
     cas = cluster.mesos.tls.ca or ""
@@ -87,8 +85,6 @@ def _test_mesos_tls(cluster: Cluster, host: Host, facts: Facts) -> Problem | Non
 
 
 def _test_keystore(cluster: Cluster, host: Host, facts: Facts) -> Problem | None:
-    from mesosctl.security.handshake import try_handshake  # slow to import
-
     try:
         server = own_keystore.load(cluster, facts).create_context()
     except (OSError, ValueError) as error:
@@ -117,9 +113,6 @@ def _test_keystore(cluster: Cluster, host: Host, facts: Facts) -> Problem | None
 
 def _test_browser_certificate(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     """Test the certificate with a client that trusts the top of its chain, because the company's root is unknown."""
-    from mesosctl.security.handshake import find_rejection  # slow to import
-    from mesosctl.shared.keystore import format_chain
-
     file = browser_certificate.format_file(cluster)
     chain, names = read_chain(file), browser_certificate.read_names(file)
     if not names:

@@ -3,8 +3,6 @@
 Each host reports its occupants (see `mesosctl.facts.ownership`). This module turns the occupants into refusals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ packages, the run is refused. The refusal's id lists those packages, so the oper
 exactly these. Nothing may be removed for a package that the inventory lists under `packages`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

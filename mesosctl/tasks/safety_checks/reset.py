@@ -4,8 +4,6 @@ It counts the servers in each host's zoo.cfg, so a server that the inventory no 
 the ensemble.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from mesosctl.facts import Facts

@@ -5,8 +5,6 @@ read the other's data. The safety checks and `mesosctl restore` therefore need t
 The inventory's key `distribution` only says where the software comes from, such as a tarball or OS packages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.facts import Facts

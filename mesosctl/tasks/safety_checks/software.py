@@ -4,8 +4,6 @@ The checks cover ZooKeeper's package, preinstalled programs and Maven's settings
 kernel that mesosctl's own ("bundled") implementation of Mesos needs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

@@ -9,8 +9,6 @@ separate folder before these checks run. The checks catch the two remaining case
 caller is an Ansible playbook, and playbooks never choose a separate folder.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

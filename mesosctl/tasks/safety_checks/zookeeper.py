@@ -4,8 +4,6 @@ The checks cover servers that mesosctl did not install (*foreign* servers), unre
 another directory, and changes of server ids and ports. `zookeeper_members.py` checks changes of the ensemble's members.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts

@@ -10,8 +10,6 @@ The server's restart is then `pending`, and the server still runs with its *prev
 if clients have written data to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts

@@ -7,8 +7,6 @@ Two versions of zoo.cfg do not always mean a split. An interrupted change of mem
 majorities of those two ensembles always overlap, so the ensembles cannot have had different leaders.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping

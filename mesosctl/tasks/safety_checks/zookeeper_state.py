@@ -4,8 +4,6 @@ Access is lost if the inventory replaces all ZooKeeper servers at once. It is al
 a new login (`user:password`) that the ACLs on their data do not allow.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Safety checks for known defects and incompatibilities of particular ZooKeeper releases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Declares the keys of the inventory's section `ingress`."""
 
-from __future__ import annotations
-
 from dataclasses import field
 
 from mesosctl.model.cluster import DeclaredCluster

@@ -1,7 +1,5 @@
 """Declares the keys of the inventory's section `monitoring`: Prometheus, the node exporter and Alertmanager."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import field
 from typing import Any
@@ -62,7 +60,7 @@ def _is_url(text: str) -> bool:
         url = urlsplit(text)
         form.parse_address(url.hostname or "")
         return bool(_URL.fullmatch(text)) and url.port != 0 and not _BROKEN_ESCAPE.search(text)
-    except (ValueError, Wrong):
+    except ValueError, Wrong:
         return False
 
 

@@ -9,8 +9,6 @@ file. `name_file` prints `still in FILE` if that file's block has one of the key
 The functions with `local` in their names skip files on network file systems.
 """
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.facts.sshd_query import ASK_SSHD

@@ -4,8 +4,6 @@ mesosctl keeps its keys in marked *blocks* of lines, and never changes the other
 belong in each block.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model.purpose import Purpose
 from mesosctl.resources.home_files import HomeBlock

@@ -9,8 +9,6 @@ A cluster may do without operator keys (see `policy.py`), and may leave all auth
 `client.py` configures the SSH client on the masters. sshd(8) describes the formats of authorized_keys and known_hosts.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -11,8 +11,6 @@ keep working after that. So the first of these rules that applies decides:
 The choice is recorded twice: in the cluster record, and in each host's identity file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ if that is suitable, and otherwise gets its system's default package. Beside an 
 package's by its path.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts

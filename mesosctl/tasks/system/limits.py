@@ -6,8 +6,6 @@ the wildcard `*` does not apply to root. Its format is described in limits.conf(
 A limit that the site has set for all users or for root is left to it, unless the inventory states that limit.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import File, Resource

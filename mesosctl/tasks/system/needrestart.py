@@ -5,8 +5,6 @@ time, which can cost ZooKeeper and the masters their quorum. With this configura
 outdated.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import File, Resource

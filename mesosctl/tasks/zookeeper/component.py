@@ -7,8 +7,6 @@ A server reports a mode, such as leader or follower, only while it is part of a 
 client session counts as missing, whatever mode it reports.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from enum import StrEnum

@@ -11,8 +11,6 @@ Common settings of zoo.cfg have their own inventory key, such as `zookeeper.tick
 to the template by name. All other settings come from `DEFAULTS` or from the inventory's `zookeeper.settings`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Servers that have applied the same last transaction (the zxid) must have the sam
 different zxids cannot be compared, so nothing is found while clients write without a pause.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

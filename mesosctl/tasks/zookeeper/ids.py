@@ -8,8 +8,6 @@ An inventory may declare each `zookeeper_id` itself. An inventory that only list
 no ids, so they are worked out here from what the hosts report (`facts`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Decides whether a host's own Java is suitable, and which one ZooKeeper gets otherwise. `system/java` installs it."""
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.facts import Facts

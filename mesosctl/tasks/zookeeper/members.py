@@ -7,8 +7,6 @@ removing a single server is always safe.
 The module also has helpers for the safety checks, which examine the servers' members and data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 

@@ -8,8 +8,6 @@ such an ensemble.
 Every running server must then take part in the election, so a server with the data wins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from mesosctl.facts import Facts

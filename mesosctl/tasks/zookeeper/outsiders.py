@@ -6,8 +6,6 @@ copy of the latest changes, for example after the other servers have returned wi
 Data are compared by their *epoch*, a number that grows with each election.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterator, Mapping
 

@@ -6,8 +6,6 @@ alternatives, and installs a desktop Java. The RHEL family has no package, and g
 here.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from mesosctl.facts import Facts

@@ -8,8 +8,6 @@ Until the move, zoo.cfg keeps the current place. So clients still find the serve
 if it restarts early, for instance after a reboot.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF, ZooKeeperFacts
 from mesosctl.model import Cluster, Host

@@ -6,8 +6,6 @@ neither script. The scripts in a release tarball are not on the PATH, and know n
 The server reads none of the files that are written here, so changing them restarts nothing.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import File, FileReverted

@@ -6,8 +6,6 @@ part of a quorum.
 If a server's directories, port or user change, its data is moved while it is stopped for the restart (see `place.py`).
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase

@@ -7,8 +7,6 @@ The commands run on the server's host, with bash and without a ZooKeeper client.
 ConnectRequest and a closeSession (see zookeeper.jute). If the server uses TLS, the bytes are sent through openssl.
 """
 
-from __future__ import annotations
-
 import struct
 
 from mesosctl.tasks.common.local_http import TLS_CLIENT

@@ -6,8 +6,6 @@ starts the server sets `snapshot.trust.empty` only while the marker exists, and 
 snapshot.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.zookeeper import versions

@@ -16,8 +16,6 @@ The client port accepts plain connections in every phase. Apache's libmesos look
 and cannot use TLS for that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from statistics import median_low

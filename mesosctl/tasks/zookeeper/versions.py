@@ -3,8 +3,6 @@
 A version is a string such as "3.8.4", or "" if it is unknown.
 """
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.facts import Facts

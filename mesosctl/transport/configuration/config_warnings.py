@@ -3,8 +3,6 @@
 The warnings arise in the threads that connect to the hosts, and many hosts usually share one.
 """
 
-from __future__ import annotations
-
 _hosts_by_warning: dict[str, dict[str, None]] = {}
 """The hosts that each warning concerns. The inner dict serves as a set that keeps the order."""
 _examples_by_warning: dict[str, str] = {}

@@ -9,8 +9,6 @@ would change the machine, user or route of a host whose key was trusted without 
 with a warning. `mesosctl hosts trust --replace HOST` adopts them.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ process for each host, so it is skipped for a host for which the files contain n
 `ssh`, the parser in `ssh_config_parser.py` evaluates the operator's own file, and the system's files are not read.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil
@@ -18,7 +16,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy import subprocess
+lazy import tempfile
+lazy from concurrent.futures import Future
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Ssh
@@ -37,9 +37,6 @@ from mesosctl.transport.configuration.ssh_config_parser import (
     get_local_user,
     split_words,
 )
-
-if TYPE_CHECKING:
-    from concurrent.futures import Future
 
 SYSTEM_CONFIG = Path("/etc/ssh/ssh_config")
 OPENSSH_TIMEOUT_SECONDS = 60.0
@@ -190,9 +187,6 @@ class SshConfiguration:
         self, name: str, user: str | None, port: int | None, host: str, lines: Sequence[Line]
     ) -> Settings:
         """Return the settings that `ssh -G` reports. It runs once for each server, however many threads ask."""
-        # Imported here, because many commands never need `concurrent.futures`. The same goes for `subprocess` below.
-        from concurrent.futures import Future
-
         key = (name, user, port)
         with self._lock:
             future = self._answers.get(key)
@@ -210,8 +204,6 @@ class SshConfiguration:
 
     def _run_openssh(self, name: str, user: str | None, port: int | None, host: str, *extra_options: str) -> str:
         """Run `ssh -G` for a server, and return its output."""
-        import subprocess
-
         options = [*extra_options, *(["-l", user] if user else []), *(["-p", str(port)] if port else [])]
         try:
             with self._select_files() as file_options:
@@ -261,8 +253,6 @@ class SshConfiguration:
             yield []
         else:
             # `-F` accepts only one file, and turns off the system's files.
-            import tempfile
-
             with tempfile.NamedTemporaryFile("w", prefix="mesosctl-ssh-config-") as both:
                 both.writelines(f'Include "{file.absolute()}"\n' for file in (self.file, SYSTEM_CONFIG) if file)
                 both.flush()

@@ -8,8 +8,6 @@ The parser can evaluate `Host` blocks and simple `Match` blocks. Other lines nee
 `CanonicalizeHostname`, `Match exec` and `Match final`. Only OpenSSH itself can evaluate those.
 """
 
-from __future__ import annotations
-
 import functools
 import glob
 import os

@@ -5,8 +5,6 @@ control machine would not be enough for that: a user who only has a password has
 have renewed them.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable
 

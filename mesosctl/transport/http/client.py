@@ -7,8 +7,6 @@ Proxy environment variables are ignored, because a cluster's hosts are not reach
 their host names are always verified.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import errno
@@ -174,7 +172,7 @@ class HttpClient:
         try:
             try:
                 return self._exchange(method, target, data, headers)
-            except (http.client.HTTPException, ConnectionError):
+            except http.client.HTTPException, ConnectionError:
                 self.close()
                 if not is_reusing_connection:
                     raise

@@ -8,13 +8,10 @@ bastion, then `Host.address` is probably unreachable from here, or leads to a di
 in that case.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from enum import Enum, auto
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster, Host, Role
@@ -23,9 +20,8 @@ from mesosctl.transport import NoTunnel
 from mesosctl.transport.configuration.endpoint import Endpoints, find_cluster_host, get_ssh_destination
 from mesosctl.transport.http.client import dial_directly
 from mesosctl.transport.logins.prompts import current_prompts
-
-if TYPE_CHECKING:
-    from mesosctl.transport.http.tunnel import Forwarder
+lazy from mesosctl.transport.http import tunnel
+lazy from mesosctl.transport.http.tunnel import Forwarder
 
 OWN_HOST_KEY_FOLDER = Path("/etc/ssh")
 SSH_PORT = 22
@@ -133,17 +129,14 @@ class Routes:
         self._way_after_failed_tunnel = Way.DIRECT
         return connection
 
-    def _get_forwarder(self, *, may_ask: bool) -> Forwarder:
+    def _get_forwarder(self, *, may_ask: bool) -> tunnel.Forwarder:
         """Return the shared `Forwarder`, which opens tunnels. It is created on first use.
 
         `may_ask` allows the forwarder to prompt for passwords.
         """
-        # Imported late, because `tunnel` imports Paramiko. That import alone takes longer than many whole commands.
-        from mesosctl.transport.http.tunnel import Forwarder
-
         with self._lock:
             if may_ask not in self._forwarders:
-                self._forwarders[may_ask] = Forwarder(self._cluster, may_ask=may_ask)
+                self._forwarders[may_ask] = tunnel.Forwarder(self._cluster, may_ask=may_ask)
             return self._forwarders[may_ask]
 
     def _find_host(self, address: str) -> Host:
@@ -189,7 +182,7 @@ def _resolve_addresses(name: str) -> set[str]:
     try:
         results = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
         return {str(socket_address[0]) for *_, socket_address in results}
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return set()
 
 

@@ -4,8 +4,6 @@ Commands use `now` to compute ages, such as that of a task, from timestamps that
 clock is unsuitable, because it may be far off, as in a virtual machine that was suspended.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from email.utils import mktime_tz, parsedate_tz

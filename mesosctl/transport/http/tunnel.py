@@ -5,8 +5,6 @@ mesosctl logs in to a "carrier" host, and the carrier makes the TCP connection t
 its own carrier. If that fails, a master or Marathon host can be the carrier instead, and is then called a "substitute".
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from contextlib import suppress

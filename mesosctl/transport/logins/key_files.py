@@ -1,7 +1,5 @@
 """Reads the public half of an SSH key from its files, which needs no passphrase."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 
@@ -26,7 +24,7 @@ def read_public_key_file(path: Path) -> bytes | None:
         return None
     try:
         key = parse_key(path.read_text(encoding="utf-8"), str(path))
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return None
     return key.blob if key else None
 
@@ -64,5 +62,5 @@ def _decode_private_key_file(path: Path) -> bytes:
     try:
         lines = path.read_text(encoding="ascii").splitlines()
         return base64.b64decode("".join(line for line in lines if not line.startswith("-----")))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return b""

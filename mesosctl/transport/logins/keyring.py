@@ -14,8 +14,6 @@ All logins of a transport share one `Keyring`, so that every key is loaded only 
 Paramiko gets the loaded keys. OpenSSH loads keys by itself, so it gets a list of files.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import os
@@ -110,7 +108,7 @@ class Candidate:
         """Return a sentence if this is a certificate that has expired or is not valid yet, and otherwise ""."""
         try:
             certificate = serialization.load_ssh_public_identity(self.public_text.encode())
-        except (ValueError, UnsupportedAlgorithm):
+        except ValueError, UnsupportedAlgorithm:
             return ""
         if not isinstance(certificate, serialization.SSHCertificate):
             return ""
@@ -338,7 +336,7 @@ class Keyring:
             if path not in self._agents:
                 try:
                     self._agents[path] = SharedAgent(path)
-                except (SSHException, OSError):
+                except SSHException, OSError:
                     self._agents[path] = None
             agent = self._agents[path]
             keys: tuple[PKey, ...] = agent.get_keys() if agent else ()
@@ -485,13 +483,13 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
         return None
     except OSError as error:
         raise UnusableKey(f"key {path} cannot be read ({error.strerror})") from None
-    except (PasswordRequiredException, TypeError):
+    except PasswordRequiredException, TypeError:
         # The library raises TypeError both for a missing passphrase and for an unneeded passphrase. So if we gave a
         # passphrase, the key is not encrypted, and the passphrase was meant for another key.
         if passphrase:
             return _read_key(path, "")
         raise EncryptedKey(f"key {path} is encrypted and no passphrase is given") from None
-    except (SSHException, ValueError, UnsupportedAlgorithm):
+    except SSHException, ValueError, UnsupportedAlgorithm:
         if passphrase:
             raise EncryptedKey(f"key {path}: the passphrase is wrong") from None
         raise UnusableKey(f"key {path}: it is not a usable private key") from None

@@ -4,8 +4,6 @@ A `LoginAttempt` stands for one connection to a host or a bastion. `paramiko.log
 If the server refuses, `LoginAttempt.make_refusal` lists what was tried, and gives advice.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Callable, Sequence

@@ -7,8 +7,6 @@ a one-time code. It is shown to the operator in the server's own words, and the 
 Logins that need a typed code take turns, so that the questions of different hosts do not interleave.
 """
 
-from __future__ import annotations
-
 import re
 import time
 

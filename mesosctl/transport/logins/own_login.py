@@ -5,8 +5,6 @@ their key on their own machine. `login.py` detects this case with `is_this_machi
 message.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import shlex
@@ -32,7 +30,7 @@ def is_this_machine(endpoint: SshEndpoint, host_key: HostKey | None) -> bool:
     try:
         is_own_account = pwd.getpwnam(endpoint.user).pw_uid == os.getuid()
         own_keys = [path.read_text(errors="replace") for path in HOST_KEY_FOLDER.glob("ssh_host_*_key.pub")]
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return False
 
     has_own_key = any(host_key.text in text for text in own_keys)

@@ -7,12 +7,9 @@ enough for the operator to type (LoginGraceTime).
 so the operator types each password only once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from mesosctl.transport.configuration.endpoint import SshEndpoint
 from mesosctl.transport.logins.keyring import Keyring, get_secret_value
@@ -20,12 +17,10 @@ from mesosctl.transport.logins.login import LoginRefused
 from mesosctl.transport.logins.login_answers import format_user_at_host, make_password_question
 from mesosctl.transport.logins.prompts import IsInterrupted, Prompts, Purpose, Question, Reply
 
-Opened = TypeVar("Opened")
-
 TYPED_PASSWORD_FIX = "check the user and the password, and run this again"
 
 
-def log_in(
+def log_in[Opened](
     endpoint: SshEndpoint,
     connect: Callable[[str], Opened],
     keyring: Keyring,

@@ -4,8 +4,6 @@ A directory such as LDAP locks an account after a few wrong passwords, so a new 
 the others wait. The first accepted answer is shared with all hosts, and a host that rejects it gets its own prompt.
 """
 
-from __future__ import annotations
-
 import copy
 import threading
 from collections.abc import Callable, Hashable, Iterator

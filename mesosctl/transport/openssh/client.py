@@ -8,8 +8,6 @@ One `ssh` process holds the login to a server, and all sessions and tunnels shar
 host key, and `login` answers its prompts. `control` and `session` use the control socket.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat
@@ -76,7 +74,7 @@ class ControlConnection:
         try:
             with suppress(SessionRefused):
                 self.open_session("true", lambda data: None, time.monotonic() + PROBE_SECONDS, is_bulk=False).close()
-        except (DeadlineExceeded, ConnectionLost):
+        except DeadlineExceeded, ConnectionLost:
             return False
         return True
 

@@ -5,8 +5,6 @@ do on the command line. Options override whatever would change the route, weaken
 server more than a login, such as a forwarded agent.
 """
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 
@@ -129,7 +127,7 @@ def read_settings(endpoint: SshEndpoint, *, states_user_and_port: bool = True) -
             timeout=STALL_SECONDS,
             check=True,
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return {}
     return {name: value for name, _, value in (line.partition(" ") for line in result.stdout.splitlines())}
 

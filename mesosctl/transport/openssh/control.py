@@ -8,8 +8,6 @@ Each request has its own connection to the control socket. It passes sockets to 
 them and the server. Closing that connection ends the session or tunnel, but never the login.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading
@@ -49,7 +47,7 @@ class ControlRequest:
             self.socket.settimeout(LOCAL_REPLY_SECONDS)
             self._send(HELLO, PROTOCOL_VERSION)
             self.receive()
-        except (OSError, ConnectionLost):
+        except OSError, ConnectionLost:
             self.close()
             raise ConnectionLost("the host closed it") from None
 

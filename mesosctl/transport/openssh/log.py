@@ -4,8 +4,6 @@ The log decides what an error says, and how a login is classified. It never deci
 login has succeeded.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 The login has succeeded once `ssh` has created its control socket.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from contextlib import suppress

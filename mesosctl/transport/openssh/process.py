@@ -5,8 +5,6 @@ error of `ssh`, which is a socket to mesosctl. It writes the prompt to that sock
 secret appears in a file, an argument or the environment.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

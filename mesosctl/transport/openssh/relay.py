@@ -5,8 +5,6 @@ the same errors about it. `ssh` loses its connection and exits whenever mesosctl
 host key passes by in the clear, so it is checked by the same function as for Paramiko before `ssh` gets to see it.
 """
 
-from __future__ import annotations
-
 import base64
 import socket
 import threading
@@ -54,7 +52,7 @@ def _parse_host_key(blob: bytes) -> HostKey:
 
     try:
         certificate = serialization.load_ssh_public_identity(key_type.encode() + b" " + base64.b64encode(blob))
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         certificate = None
     if not isinstance(certificate, serialization.SSHCertificate):
         raise SSHException("its host certificate cannot be read")

@@ -3,8 +3,6 @@
 `ssh` itself pings a silent server, and exits if there is no reply. All streams then end without an exit status.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import time
@@ -107,7 +105,7 @@ class OpenSshSession(CommandSession):
     def _read_message(self) -> None:
         try:
             kind, content = self._request.receive()
-        except (ConnectionLost, TimeoutError):
+        except ConnectionLost, TimeoutError:
             self._open_streams.discard(self._request.socket)
             return
         if kind == EXIT_STATUS:

@@ -5,8 +5,6 @@ the operator a touch. It also signs and prompts in the connection's reader threa
 `Authenticator` does both in the calling thread, and limits only the waits for the server.
 """
 
-from __future__ import annotations
-
 import queue
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -98,7 +96,7 @@ class Authenticator:
         try:
             signed_data = self._signing_rules._get_session_blob(key, SERVICE, self._user, algorithm)
             signature = key.sign_ssh_data(signed_data, algorithm)
-        except (SSHException, OSError):
+        except SSHException, OSError:
             raise SigningFailed from None
         return self._try_method(PUBLIC_KEY, True, algorithm, public_key, signature)
 
@@ -179,7 +177,7 @@ class Authenticator:
 
         try:
             self._protocol._send_message(message)
-        except (EOFError, OSError):
+        except EOFError, OSError:
             # The reader thread may not have read the server's reason for disconnecting yet.
             self._protocol.join(1.0)
             raise HungUp from None

@@ -1,7 +1,5 @@
 """Makes SSH connections with Fabric and Paramiko, the built-in client."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

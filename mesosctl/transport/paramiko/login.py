@@ -5,8 +5,6 @@ only a question tells whether the server wants a password or a one-time code. If
 is left to it before any password or code is sent.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import subprocess
@@ -186,6 +184,6 @@ def _has_kerberos_ticket() -> bool:
 def _is_ticket_cache_valid(cache_name: str) -> bool:
     try:
         return subprocess.run(["klist", "-s"], capture_output=True, timeout=10, check=False).returncode == 0
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         # SSSD gets tickets at login, even on a machine without Kerberos' own tools.
         return bool(cache_name) or os.path.exists(f"/tmp/krb5cc_{os.getuid()}")

@@ -5,8 +5,6 @@ This package relies on private parts of Paramiko, so pyproject.toml limits Param
 `algorithms`; the methods of `AuthHandler` in `auth`; and the agent's `_send_message` in `keyring`.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from typing import Any

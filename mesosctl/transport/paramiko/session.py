@@ -3,8 +3,6 @@
 A server that stays silent is pinged. After a minute of silence, the connection counts as lost.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

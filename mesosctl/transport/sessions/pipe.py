@@ -4,8 +4,6 @@
 use a `Pipe`, to stream the output.
 """
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable, Iterator

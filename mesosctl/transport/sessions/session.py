@@ -4,8 +4,6 @@ The calling thread transfers the command's input, its standard output and its st
 just one of these streams. The command could be blocked on another stream, and both sides would then wait forever.
 """
 
-from __future__ import annotations
-
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable

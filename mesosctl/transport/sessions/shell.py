@@ -11,8 +11,6 @@ Two random lines frame a program's output. The "greeting" is printed just before
 program's output from anything that the login has printed. The "marker" is printed after the program has succeeded.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Callable

@@ -13,8 +13,6 @@ further guesses. So sudo is given a random prompt, and a password is sent only i
 the script's input only after the second marker.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 import shlex

@@ -3,8 +3,6 @@
 `host_keys.py` uses it for a server that has no stored key. The format is described in OpenSSH's PROTOCOL.certkeys.
 """
 
-from __future__ import annotations
-
 import base64
 import time
 from collections.abc import Collection
@@ -29,7 +27,7 @@ def find_certificate_flaw(blob: bytes, name: str, authorities: Collection[bytes]
             return "is a plain key"
         certificate.verify_cert_signature()
         signer_text = serialization.ssh.serialize_ssh_public_key(certificate.signature_key())
-    except (ValueError, InvalidSignature, UnsupportedAlgorithm):
+    except ValueError, InvalidSignature, UnsupportedAlgorithm:
         return "has no valid signature"
 
     signer = base64.b64decode(signer_text.split()[1])

@@ -8,13 +8,12 @@ A key that any source marks as `@revoked` is refused. A server without a stored 
 that a `@cert-authority` has signed.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import hashlib
 from collections.abc import Sequence
 from pathlib import Path
+lazy import subprocess
 
 from mesosctl.model import Ssh, changed_host_keys
 from mesosctl.model.known_hosts import HostKeyEntry, KnownHosts
@@ -22,6 +21,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.configuration import config_warnings
 from mesosctl.transport.configuration.endpoint import SshEndpoint
+lazy from mesosctl.transport.trust.host_certificates import find_certificate_flaw
 
 
 @frozen()
@@ -152,8 +152,6 @@ def _read_known_hosts(path: Path) -> KnownHosts | None:
 
 def _run_known_hosts_command(command: tuple[str, ...], timeout: float) -> KnownHosts | None:
     """Run a KnownHostsCommand, and parse its output. If the command fails, record a warning and return None."""
-    import subprocess
-
     try:
         result = subprocess.run(
             command,
@@ -164,7 +162,7 @@ def _run_known_hosts_command(command: tuple[str, ...], timeout: float) -> KnownH
             timeout=timeout,
             check=True,
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         config_warnings.record(
             f"the KnownHostsCommand {command[0]} of your SSH configuration has failed, so its host keys were not used"
         )
@@ -229,8 +227,6 @@ def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> 
 
 def _explain_missing_certification(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> str:
     """Return why the server's key lacks a valid certificate from a trusted CA, or "" if it has such a certificate."""
-    from mesosctl.transport.trust.host_certificates import find_certificate_flaw
-
     if not key.certificate:
         return "it presents no certificate"
     authorities = {authority.blob for authority in stored.authorities}

@@ -1,7 +1,5 @@
 """The checks that `mesosctl verify` runs for SSH access, the open-files limit of login sessions, and host names."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable

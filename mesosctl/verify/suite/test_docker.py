@@ -5,8 +5,6 @@ role. With `when=CONDITION`, the test runs only if the cluster meets the conditi
 the tested host (testinfra).
 """
 
-from __future__ import annotations
-
 import configparser
 from collections.abc import Callable, Mapping
 

@@ -4,8 +4,6 @@
 here reports the result for one host. Its docstring is its title in the report.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.model.shared_files import advise_on_shared_files

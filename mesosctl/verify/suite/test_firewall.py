@@ -4,8 +4,6 @@ Each test is one check, and its docstring is its title in the report. `@check` r
 hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -6,8 +6,6 @@ Each test is one check, and its docstring is its title in the report. `@check(RO
 role. The fixture `host` runs commands on the tested host (testinfra).
 """
 
-from __future__ import annotations
-
 import json
 
 from testinfra.host import Host

@@ -4,8 +4,6 @@ Each test is one check, and its docstring is its title in the report. `@check(RO
 role. With `once=True`, the test runs only once for the whole cluster.
 """
 
-from __future__ import annotations
-
 from testinfra.host import Host
 
 from mesosctl.model import Cluster, Role

@@ -3,8 +3,6 @@
 "The guide" below is docs/install-guide.md, which describes the manual installation that mesosctl automates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 from typing import Any

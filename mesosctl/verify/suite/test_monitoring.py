@@ -4,8 +4,6 @@ Prometheus must scrape every host and service, have working alert rules, and rea
 also require a password.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

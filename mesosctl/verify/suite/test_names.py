@@ -3,8 +3,6 @@
 A task's resolv.conf must list the service's DNS resolver, and the DNS records must match Marathon's current apps.
 """
 
-from __future__ import annotations
-
 import json
 import time
 

@@ -1,7 +1,5 @@
 """The check of `mesosctl verify` for the OS packages that the inventory lists."""
 
-from __future__ import annotations
-
 from testinfra.host import Host
 
 from mesosctl.model import Cluster

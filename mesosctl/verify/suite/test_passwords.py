@@ -4,8 +4,6 @@ A cluster is secured if its inventory has `secure: true`. The test's docstring i
 commands on the tested host (testinfra), and `node` is the same host in the inventory.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from testinfra.host import Host

@@ -5,8 +5,6 @@ must connect to the cluster's own hosts directly. The tool name "profile" stands
 /etc/profile.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import xml.etree.ElementTree

@@ -4,8 +4,6 @@
 Its docstring is its title in the report.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.facts.proxy import TrialResult

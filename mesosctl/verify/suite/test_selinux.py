@@ -4,8 +4,6 @@ If the inventory sets no mode, a default mode counts as declared, and `cluster.o
 UNMANAGED is different: it tells mesosctl to leave SELinux alone, so nothing is checked.
 """
 
-from __future__ import annotations
-
 import pytest
 from testinfra.host import Host
 

@@ -1,7 +1,5 @@
 """The checks of `mesosctl verify` for services that seem to run, but cannot do their work."""
 
-from __future__ import annotations
-
 from testinfra.host import Host
 
 from mesosctl.inspection.probes.host_faults import DOCKER_RULES, RESTART_LOOPS

@@ -5,8 +5,6 @@ role. With `when=CONDITION`, the test runs only if the cluster meets the conditi
 once for the whole cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Every Molecule scenario of the Ansible roles."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

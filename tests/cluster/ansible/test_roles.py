@@ -1,7 +1,5 @@
 """The Ansible roles and mesosctl leave a host alike: after the one, the other finds nothing to change."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

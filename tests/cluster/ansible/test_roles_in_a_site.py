@@ -3,8 +3,6 @@
 The tests build on each other. h1 is the server, h2 an agent that joins and leaves, and h3 somebody else's database.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tempfile

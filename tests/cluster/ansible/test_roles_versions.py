@@ -1,7 +1,5 @@
 """The roles work with the newest ansible-core, whichever that is today, and with the lowest allowed one."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -3,8 +3,6 @@
 Both clusters are secured, and have secrets, an ingress for `NAME`, and the image `nginx` on their agents.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -3,8 +3,6 @@
 Each leaves the cluster without its apps.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

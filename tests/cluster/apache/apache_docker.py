@@ -1,7 +1,5 @@
 """The steps of the scenario with Apache Mesos that restart Docker."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The step of the scenario with Apache Mesos in which `bootstrap` checks edits with a test app and with requests."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

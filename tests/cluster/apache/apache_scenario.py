@@ -1,7 +1,5 @@
 """The scenario that runs on genuine builds of Apache Mesos and of its fork Clusterd."""
 
-from __future__ import annotations
-
 from tests.cluster.apache import apache_data, apache_differences, apache_docker, apache_edits, apache_secrets
 from tests.cluster.apache.clusters import AGENTS, SPARE
 from tests.cluster.conftest import Cluster

@@ -1,7 +1,5 @@
 """The step of the scenario with Apache Mesos that gives a secret to tasks, and then looks for it everywhere else."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

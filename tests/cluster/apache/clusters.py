@@ -1,7 +1,5 @@
 """The two clusters of the scenario for Apache Mesos and Clusterd, and the roles of their hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

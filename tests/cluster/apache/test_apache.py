@@ -1,7 +1,5 @@
 """The life of a cluster with a genuine build of Apache Mesos. Each test continues where the one before has ended."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

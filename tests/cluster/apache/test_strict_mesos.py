@@ -1,7 +1,5 @@
 """Every command works or refuses beforehand on masters and agents that have only what Apache's have."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """Marathon on five hosts, from the bundled runtime, and the guide's last chapter on it: nginx in the browser."""
 
-from __future__ import annotations
-
 import json
 import re
 import urllib.error
@@ -45,7 +43,7 @@ class Api:
         """Where the running tasks of an app listen, by their ids; none while Marathon cannot be asked."""
         try:
             tasks = self.ask("GET", f"/v2/apps/{app}/tasks")["tasks"]
-        except (urllib.error.URLError, OSError):
+        except urllib.error.URLError, OSError:
             return {}
         return {
             task["id"]: f"http://{self._cluster.lab.host(task['host']).address}:{task['ports'][0]}"

@@ -4,8 +4,6 @@ Each scenario has its own app, so those of a round run at the same time. In the 
 `replace_leader` while Marathon's leader is killed. A table of the failed requests is printed at the end.
 """
 
-from __future__ import annotations
-
 import signal
 import threading
 import time

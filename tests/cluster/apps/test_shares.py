@@ -1,7 +1,5 @@
 """Commands and containers get their share of a lab host, whose control groups have the version of this machine's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

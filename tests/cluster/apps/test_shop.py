@@ -1,7 +1,5 @@
 """docs/tutorial.md and examples/shop, typed as they are written. `pytest -s` shows the screen and the figures."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

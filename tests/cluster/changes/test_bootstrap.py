@@ -1,7 +1,5 @@
 """The days after the Ansible roles have installed five hosts: nothing to do, drift, a lost host, a change."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from urllib.parse import quote
 

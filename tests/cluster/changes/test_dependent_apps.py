@@ -3,8 +3,6 @@
 The tests run in this order on one cluster.
 """
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -3,8 +3,6 @@
 The tests run in this order on one cluster. Debian's registry is both Docker Hub and its pull-through mirror.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import socket

@@ -1,7 +1,5 @@
 """A control machine that is killed or interrupted, and two control machines at once."""
 
-from __future__ import annotations
-
 import re
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Edits of the inventory that break a running cluster, and awkward ones that do not. The tests share one cluster."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 import pytest

@@ -1,7 +1,5 @@
 """mesosctl shares a host with Puppet, and with others who edit Docker's settings."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

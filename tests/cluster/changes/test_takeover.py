@@ -1,7 +1,5 @@
 """A cluster that was set up by hand is taken over while its app runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

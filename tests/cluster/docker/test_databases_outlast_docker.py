@@ -3,8 +3,6 @@
 The tests follow each other on one host. `pytest -s` shows the figures.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

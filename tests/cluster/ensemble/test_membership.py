@@ -3,8 +3,6 @@
 The tests run in this order on one cluster. Tasks move only off a host that leaves, and ZooKeeper sessions last.
 """
 
-from __future__ import annotations
-
 import pytest
 import yaml
 from kazoo.exceptions import NoAuthError

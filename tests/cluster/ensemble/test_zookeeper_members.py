@@ -1,7 +1,5 @@
 """One ZooKeeper server becomes three and one again, and moves, while an app of Marathon runs on."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

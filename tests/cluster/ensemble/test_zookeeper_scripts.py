@@ -3,8 +3,6 @@
 The tests run in this order on one cluster. h3 has somebody else's zkCli.sh and zkServer.sh.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

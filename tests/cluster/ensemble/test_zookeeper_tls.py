@@ -1,7 +1,5 @@
 """A running ensemble gets TLS, loses it, and gets other members, while a client keeps its session."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,8 +1,6 @@
 """What goes wrong on real hosts: each fault drops its own host only and is named with its cause and what to do; once it
 is repaired the next run completes."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

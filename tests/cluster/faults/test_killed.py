@@ -1,7 +1,5 @@
 """A control machine that is killed at any moment."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal
@@ -77,7 +75,7 @@ def write(cluster: Cluster, text: str) -> bool:
     try:
         client.start(timeout=15)
         client.create(f"/{text}", b"", makepath=True)
-    except (KazooException, KazooTimeoutError):
+    except KazooException, KazooTimeoutError:
         return False
     finally:
         client.stop()

@@ -1,8 +1,6 @@
 """Masters and agents on five hosts, from the bundled runtime: started, killed, changed, upgraded and taken back, by
 mesosctl and by the guide's own scripts."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

@@ -4,8 +4,6 @@ Three masters on real ZooKeeper, two agents, started by mesosctl; a framework on
 every task has run once and ended once, by the framework's word and by what it left on its host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path

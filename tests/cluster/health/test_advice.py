@@ -5,8 +5,6 @@ asserts that it says so. The tests run in this order on one secured cluster, fro
 Those at the end have a second cluster, with three servers.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import re

@@ -1,7 +1,5 @@
 """Disasters on one secured cluster, in this order. Each test follows the printed advice, and counts the rows."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

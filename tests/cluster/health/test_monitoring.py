@@ -1,7 +1,5 @@
 """Monitoring on real hosts: Prometheus reads everything, alerts arrive once, and `reset` leaves no trace."""
 
-from __future__ import annotations
-
 import json
 import ssl
 from pathlib import Path

@@ -4,8 +4,6 @@ Hosts are looked at side by side, so each round breaks one promise on every host
 back what was there.
 """
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as Xml
 from collections.abc import Iterator
 from dataclasses import dataclass

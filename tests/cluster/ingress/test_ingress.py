@@ -1,7 +1,5 @@
 """The ingress of a secured cluster, on a host that has no other role."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from dataclasses import replace

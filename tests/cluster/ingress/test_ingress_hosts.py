@@ -1,7 +1,5 @@
 """Two ingress hosts as `init` sets them up, one of them behind ufw, from `check` to `reset`."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

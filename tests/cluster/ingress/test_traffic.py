@@ -3,8 +3,6 @@
 Each test is a row of the table that is printed at the end. Select rows with `-k`, as in `-k "restart or killed"`.
 """
 
-from __future__ import annotations
-
 import socket
 import time
 from contextlib import contextmanager

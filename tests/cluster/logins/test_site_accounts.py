@@ -3,8 +3,6 @@
 The tests run in this order. Bob logs in as `bob@corp.example`, and his group is `domain users@corp.example`.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

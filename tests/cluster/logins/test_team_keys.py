@@ -3,8 +3,6 @@
 The tests run in this order. Anna logs in as root, Ben as `ops`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Two operators share a cluster with three servers, and a copy of its inventory. The tests run in this order."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The tests run in this order. The job follows the recipe in docs/users.md.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.errors import ExitCode

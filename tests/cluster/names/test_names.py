@@ -1,7 +1,5 @@
 """Names and VIPs in a secured cluster, on an agent whose resolver and firewall change beneath its tasks."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from dataclasses import replace

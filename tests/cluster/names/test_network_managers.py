@@ -3,8 +3,6 @@
 Ubuntu's servers have systemd-networkd with systemd-resolved, and the RHEL family has NetworkManager.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Debian's firewalld on a server and ufw on an agent, from `init` to `reset`."""
 
-from __future__ import annotations
-
 import json
 import socket
 from collections.abc import Iterator

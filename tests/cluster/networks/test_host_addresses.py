@@ -1,7 +1,5 @@
 """Members change their spelling and their address, or are reached at forwarded ports."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 The tests follow each other.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A secured cluster on IPv6 addresses that the control machine cannot reach, behind a proxy in Docker's network."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

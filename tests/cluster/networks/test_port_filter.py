@@ -3,8 +3,6 @@
 Those addresses exist only inside the lab, so mesosctl runs in the network namespace of h1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Hosts that an old release has configured with their names keep that configuration through every upgrade."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.tasks.safety_checks.oldest_release import OLDEST_RELEASE

@@ -1,7 +1,5 @@
 """A running cluster of 0.11.0 is refused, and the commands in the refusal take it through 0.12.0 to this release."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

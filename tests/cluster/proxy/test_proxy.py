@@ -1,7 +1,5 @@
 """Real tools on a real host and a real proxy: what goes through it, with which password, and what goes directly."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A host behind a real Squid that asks for a password and intercepts TLS."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

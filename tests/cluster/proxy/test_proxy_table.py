@@ -3,8 +3,6 @@
 The host reaches only real Squid and Cntlm. Behind them are a Debian mirror and a Docker registry of the test's own.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A setting is in effect, not just in a file: every service of ours, on one secured host behind a proxy."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Only the lists differ. `make test-programs` uses hosts that have the large packages; bare ones are `slow`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The README's inventory and commands on small labs, with every pair of the values in `site_table`."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -3,8 +3,6 @@
 Two machines go through it, named by an inventory of the test's own: five take longer, and tell nothing more of Vagrant.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

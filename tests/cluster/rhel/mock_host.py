@@ -4,8 +4,6 @@ dnf, rpm, their databases, keys and repositories are real, and so is what the rp
 system are Debian's. `rhel_image/` makes the image and the rpms.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The inventory and the packages of the RHEL stand-in."""
 
-from __future__ import annotations
-
 from tests.cluster.conftest import Cluster
 
 ENGINE = ["container-selinux", "containerd.io", "docker-ce", "docker-ce-cli"]

@@ -1,7 +1,5 @@
 """The stand-in of Rocky Linux (`mock_host.py`) with firewalld on, from `init` to a healthy app."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

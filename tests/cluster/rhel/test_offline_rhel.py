@@ -1,7 +1,5 @@
 """Bundles on the stand-in for the RHEL family (`mock_host.py`). The host reaches no repository."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import tarfile

@@ -1,7 +1,5 @@
 """Red Hat's code paths on a Debian userland: dnf, rpm, Docker's own repository and key, behind a proxy."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

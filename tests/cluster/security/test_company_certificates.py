@@ -3,8 +3,6 @@
 The tests are the steps of one scenario. With `-s`, they print how many requests of the apps have failed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -1,7 +1,5 @@
 """`bootstrap` renews expired certificates of three servers, while clients that never retry use every path."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

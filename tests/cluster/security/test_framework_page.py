@@ -1,7 +1,5 @@
 """docs/framework.md from top to bottom, on a secured cluster. The commands and the code are taken from the page."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -3,8 +3,6 @@
 MESOSCTL_TEST_STOP_SECONDS=1200 keeps it stopped beyond the 15 minutes after which Apache's executors give up.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

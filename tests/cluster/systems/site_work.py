@@ -1,7 +1,5 @@
 """Gives lab hosts other work, and reads the refusals that it causes."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Installs and takes over a fake Clusterd: a package with its name and layout around the bundled runtime."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

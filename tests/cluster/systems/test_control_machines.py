@@ -1,7 +1,5 @@
 """mesosctl on a machine with another Python than its hosts have."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Iterator

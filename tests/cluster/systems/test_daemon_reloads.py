@@ -1,7 +1,5 @@
 """A first installation makes systemd reload its units only a few times, and still leaves it with a current view."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

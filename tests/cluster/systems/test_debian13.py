@@ -3,8 +3,6 @@
 Among the systems that run as hosts, it has the newest programs, so this test turns on as many of our units as it can.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

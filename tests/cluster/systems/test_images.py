@@ -4,8 +4,6 @@ With MESOSCTL_TESTS_IMAGE, the first test takes that image instead of a local De
 Ubuntu and Rocky Linux, so that test must assume nothing about the hosts' system.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

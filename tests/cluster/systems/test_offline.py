@@ -1,7 +1,5 @@
 """Hosts that reach nothing but each other get a cluster from a bundle, and everything that they need later, too."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Hosts with an ordinary past are not refused, and work through an installation, a reboot and a reset."""
 
-from __future__ import annotations
-
 import re
 from concurrent.futures import ThreadPoolExecutor
 

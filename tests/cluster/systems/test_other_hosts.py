@@ -1,7 +1,5 @@
 """Hosts that are not as the baked ones: without systemd, with ZooKeeper from a release, and as bare as Debian comes."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import subprocess

@@ -3,8 +3,6 @@
 h1 bridges guests, h2 has a service on Java 8 and an incomplete Python, and h3 routes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import tarfile

@@ -3,8 +3,6 @@
 This also finds what our packages do by themselves.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

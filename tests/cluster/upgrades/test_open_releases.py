@@ -6,8 +6,6 @@ The tests run in this order on one cluster. Customers use a single ingress host,
 backup and the restore of the volume may interrupt them, because those stop the database. `pytest -s` shows the counts.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Behind a proxy and a firewall, `upgrade` and `upgrade --finalize` bring a cluster fully up to date."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ Meanwhile a worker is busy, and a host name moves between two apps. The tests ru
 `pytest -s` shows the counts.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The tests run in this order on one cluster, and none of them may cost a task or 
 may cost a ZooKeeper session.
 """
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

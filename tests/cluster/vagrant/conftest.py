@@ -1,7 +1,5 @@
 """Virtual machines for each Debian release, which Vagrant has yet to create."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """The libvirt daemon, the project's box, and the choice between KVM and emulation."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Each test builds on the earlier ones. Run pytest with `-s` to see the commands, their times and their output.
 """
 
-from __future__ import annotations
-
 import re
 import urllib.request
 

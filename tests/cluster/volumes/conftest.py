@@ -1,7 +1,5 @@
 """The cluster that several scenarios with volumes use in turn."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.lab import ImageKind

@@ -1,7 +1,5 @@
 """A database outlives its host, and then all hosts, while customers write to it. `pytest -s` shows the figures."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

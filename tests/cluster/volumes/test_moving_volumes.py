@@ -1,7 +1,5 @@
 """`remove` on real hosts, with each kind of instance that has a volume. `pytest -s` shows the screens."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """One database is restored while others are written to, and nothing else notices. `pytest -s` shows the figures."""
 
-from __future__ import annotations
-
 import json
 import socket
 import struct

@@ -3,8 +3,6 @@
 `pytest -s` shows the figures.
 """
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Volumes in backups, on a secured cluster of two hosts. The tests run in this order; `pytest -s` shows the screens."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -4,8 +4,6 @@ It runs master, agents and Marathon on loopback, lets them do a bit of everythin
 warning as a loss of power would, and saves what they left, with what master and agent said to each other.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

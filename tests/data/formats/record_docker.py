@@ -1,7 +1,5 @@
 """Records what a host stores about Docker's settings, after a change and during one. README.md says how to run it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

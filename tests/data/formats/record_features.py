@@ -3,8 +3,6 @@
 README.md says how to run it.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import shutil

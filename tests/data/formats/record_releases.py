@@ -1,7 +1,5 @@
 """Records Marathon's release records, and the index of a rotated log. README.md says how to run it."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import sys

@@ -1,7 +1,5 @@
 """Records what a release stores on hosts and on the control machine. README.md says how to run it."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import os

@@ -49,7 +49,6 @@ def modules_imported(path):
         for node in tree.body
         if not getattr(node, "is_lazy", False) or any((alias.asname or alias.name) in used for alias in node.names)
     ]
-    executed = [node for node in body if not (isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test))]
-    for node in statements(executed):
+    for node in statements(body):
         if isinstance(node, ast.ImportFrom) and node.module:
             yield from (node.module, *(f"{node.module}.{each.name}" for each in node.names))

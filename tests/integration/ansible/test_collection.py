@@ -1,7 +1,5 @@
 """The Ansible collection, installed from its archive into a playbook repository of its own."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A framework on the scheduler driver of Apache Mesos itself, with real masters and a real agent on loopback."""
 
-from __future__ import annotations
-
 import base64
 import os
 import signal

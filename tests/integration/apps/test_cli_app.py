@@ -1,7 +1,5 @@
 """`mesosctl app` as a user types it, with a real Marathon, master and agent, and a real sshd for the way over SSH."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """`mesosctl app apply`, the ways back, and pods, with a real Marathon, master and agent."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

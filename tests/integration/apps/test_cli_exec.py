@@ -1,7 +1,5 @@
 """`app exec`, `nodes`, `tasks` and `api` against a real secured cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

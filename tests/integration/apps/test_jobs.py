@@ -1,7 +1,5 @@
 """`mesosctl job` on servers with TLS and logins."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

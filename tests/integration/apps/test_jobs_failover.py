@@ -1,7 +1,5 @@
 """A schedule under two Marathons with a real ZooKeeper. It waits for two whole minutes of the clock."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Marathon with a real master, a real agent, a real ZooKeeper and a real Docker engine."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """The client that PyPI has for Marathon, unmodified, through an app's whole life."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

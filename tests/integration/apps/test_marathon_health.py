@@ -1,7 +1,5 @@
 """Marathon's checks, kills, delays and placement with real tasks: one master, two agents in two zones."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

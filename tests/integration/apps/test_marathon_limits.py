@@ -1,7 +1,5 @@
 """What is too large for ZooKeeper holds Marathon up at no time, whatever its flags say."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

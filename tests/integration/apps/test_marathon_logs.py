@@ -1,7 +1,5 @@
 """`/v2/logs` in a secured cluster: through the real master and agent, with the login of the caller."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

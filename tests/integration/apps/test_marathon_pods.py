@@ -1,7 +1,5 @@
 """Pods with a real master and a real agent: containers that share a volume, from their creation to their end."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

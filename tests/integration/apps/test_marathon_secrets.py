@@ -1,7 +1,5 @@
 """Secrets from Marathon's API to the task, on servers with TLS and logins."""
 
-from __future__ import annotations
-
 import base64
 import signal
 import tempfile

@@ -1,7 +1,5 @@
 """Whole commands on one real host, as a user runs them: bootstrap, Ctrl-C, reset, and the life of the keys."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

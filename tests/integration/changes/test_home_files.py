@@ -1,7 +1,5 @@
 """Files in the homes of accounts, written by real programs on which root has no rights beyond those of any user."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

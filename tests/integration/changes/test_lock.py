@@ -1,7 +1,5 @@
 """Locks and waits on hosts with a real sshd, when mesosctl is interrupted, killed, or meets another one."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -3,8 +3,6 @@
 The programs run in both shells that `sh` is on the supported systems.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import io

@@ -1,8 +1,6 @@
 """The safety checks for Mesos and Marathon on a real host, whose files are those that `bootstrap` writes: each layout
 that the inventory allows, also when the inventory declares another one by now."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path

@@ -1,8 +1,6 @@
 """The safety checks for ZooKeeper on a real host, in each layout that the inventory allows: the files are those that
 `bootstrap` writes, and a program that answers as a server does listens where they say."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path

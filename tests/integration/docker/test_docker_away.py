@@ -1,7 +1,5 @@
 """Tasks of a real agent while a real Docker engine with live-restore is away."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """The probe for Docker's packet rules, with the real iptables and nft in a network namespace, and a fake daemon."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Docker tasks on a real Docker engine, run by a real agent."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

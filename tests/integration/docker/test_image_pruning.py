@@ -1,7 +1,5 @@
 """A real agent prunes the images of a real Docker engine, and asks a real Marathon which ones its apps need."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """`mesosctl app` deploys images from a slow, stalling or changing registry, with a real agent and Docker engine."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

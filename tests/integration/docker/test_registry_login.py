@@ -1,7 +1,5 @@
 """An agent pulls a private image from a real registry, with the file that `docker.logins` makes."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

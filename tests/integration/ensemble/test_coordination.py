@@ -1,7 +1,5 @@
 """Detection and election on a real ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

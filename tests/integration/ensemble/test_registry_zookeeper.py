@@ -1,7 +1,5 @@
 """The registry in a real ZooKeeper: what a deposed master, a broken connection and many agents do to it."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from operator import methodcaller

@@ -1,7 +1,5 @@
 """What ZooKeeper keeps for programs that are given credentials for it later, on a real ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import logging

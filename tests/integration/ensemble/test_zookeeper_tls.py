@@ -1,7 +1,5 @@
 """The runtime's sessions over TLS, with a real ZooKeeper that has the settings of a secured cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 

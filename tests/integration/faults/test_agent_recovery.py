@@ -1,7 +1,5 @@
 """An agent that is killed and started again while real tasks run, against a master that the test plays."""
 
-from __future__ import annotations
-
 import json
 import os
 import queue

@@ -1,7 +1,5 @@
 """Masters elected by a real ZooKeeper: what a task, its agent and its framework see when the leader goes."""
 
-from __future__ import annotations
-
 import http.client
 import signal
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A real agent is told that its host shuts down, as mesos-stop-tasks does. tests/machines has real shutdowns."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

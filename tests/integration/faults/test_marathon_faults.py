@@ -1,7 +1,5 @@
 """The leading Marathon, the leading master and an agent's host are lost in the middle of a rolling deploy."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The probe of `doctor` and `verify` against a real master and agent on loopback."""
 
-from __future__ import annotations
-
 import socket
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The alert rules in promtool, and the configurations in promtool and amtool."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Mapping
 from dataclasses import replace

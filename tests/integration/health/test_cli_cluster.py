@@ -3,8 +3,6 @@
 Each test leaves the hosts as it found them.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

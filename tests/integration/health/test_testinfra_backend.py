@@ -1,7 +1,5 @@
 """The `host` of `mesosctl verify` answers like testinfra's own SSH backend, when both log in to the same sshd."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Callable, Iterator

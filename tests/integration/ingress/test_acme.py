@@ -3,8 +3,6 @@
 They serve stored routes, so everything here also works while Marathon is down.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import signal

@@ -1,7 +1,5 @@
 """The ingress with the system's HAProxy, in front of a real Marathon, master and agent on loopback."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import socket

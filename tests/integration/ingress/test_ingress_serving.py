@@ -3,8 +3,6 @@
 One ingress serves all tests. Each has its own apps and host names, and the settings are reset after it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import json

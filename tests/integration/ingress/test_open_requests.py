@@ -1,7 +1,5 @@
 """Which connections through the system's HAProxy keep a leaving task from being stopped."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Finding and deleting keys in all accounts, with real accounts and sshd's own answers, in a mount namespace."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Hardened settings of a real sshd and sudo on this machine: they work, or the message has the line that helps."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The transport against real sshd, sudo and ssh-agent processes on this machine."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

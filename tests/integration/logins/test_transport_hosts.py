@@ -1,7 +1,5 @@
 """`mesosctl hosts` against real sshd processes, a bastion among them."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

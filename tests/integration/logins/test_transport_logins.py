@@ -1,7 +1,5 @@
 """Logins as companies set them up: one-time codes, Kerberos, control connections and keys that need a touch."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -3,8 +3,6 @@
 To mesosctl those addresses look like any other, unless a test says that they are loopback.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing

@@ -1,7 +1,5 @@
 """The forwarder of the names in this process, with name servers in a private network."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from contextlib import ExitStack, asynccontextmanager

@@ -3,8 +3,6 @@
 `pytest -m slow -s` prints the times.
 """
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

@@ -1,7 +1,5 @@
 """Names and VIPs with the system's unbound and HAProxy, following a real Marathon, master and agent on loopback."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Connections through a VIP of the system's HAProxy, when one backend's packets are dropped."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """The network of the names on a make-believe host: namespaces whose default route ends at an unconnected link."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -1,7 +1,5 @@
 """The search for the site's services at task ports, with real processes in a network namespace."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

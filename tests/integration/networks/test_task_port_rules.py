@@ -3,8 +3,6 @@
 outside ── eth0 ── agent ── docker0 ── container
 """
 
-from __future__ import annotations
-
 import os
 import re
 import select

@@ -1,7 +1,5 @@
 """`restore --app` with the backups of the releases before the last one."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

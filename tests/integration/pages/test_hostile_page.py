@@ -3,8 +3,6 @@
 The names below lead to loopback for this browser alone.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import threading

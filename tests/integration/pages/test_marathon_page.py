@@ -1,7 +1,5 @@
 """Marathon's page in Debian's Chromium, over a real Marathon, master and agent."""
 
-from __future__ import annotations
-
 import json
 import re
 

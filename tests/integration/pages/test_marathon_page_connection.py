@@ -1,7 +1,5 @@
 """How Marathon's page stays up to date, and what it says when it cannot."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The pages of a master and an agent in Debian's Chromium, over a real master and agent."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Iterator

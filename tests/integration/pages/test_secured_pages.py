@@ -1,7 +1,5 @@
 """The pages of a secured cluster in Debian's Chromium: every link works, and buttons follow the login's rights."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """`proxy.ca` on the control machine: the inventory's file, and downloads through a Squid that intercepts TLS."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import sys

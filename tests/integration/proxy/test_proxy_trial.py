@@ -1,7 +1,5 @@
 """The hosts' programs that try a proxy, against real proxies and tools."""
 
-from __future__ import annotations
-
 import base64
 import os
 import shutil

@@ -1,8 +1,6 @@
 """The rendered proxy files, used by the tools themselves: a proxy on loopback that asks for a password sees who comes
 and with which credentials, and a server beside it sees who comes directly."""
 
-from __future__ import annotations
-
 import base64
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The rpms of a bundle: dnf resolves and fetches them, and only signed ones are accepted."""
 
-from __future__ import annotations
-
 import tarfile
 from collections.abc import Iterator
 from pathlib import Path

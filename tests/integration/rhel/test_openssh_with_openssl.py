@@ -1,7 +1,5 @@
 """dnf upgrades OpenSSH whenever an installation upgrades OpenSSL. It works on a folder in place of a host."""
 
-from __future__ import annotations
-
 import io
 import subprocess
 import tarfile

@@ -1,7 +1,5 @@
 """A real agent with real executors and tasks, against a master that the test plays."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import signal

@@ -1,7 +1,5 @@
 """An agent works on without what it cannot create, also if an earlier release has stored that."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """Executors on a real agent, against a master that the test plays: checks, task groups, nested containers."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """The fetcher as an agent uses it: URIs of tasks, as their users, with a cache."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import shutil

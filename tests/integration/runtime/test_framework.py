@@ -2,8 +2,6 @@
 executor.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Limits and separation of containers on this host's kernel, with a real agent."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Nested containers over the agent's API: real processes, in the sandbox of an executor that the test plays."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -1,7 +1,5 @@
 """Operators at a real master and agent: what they change outlives the master, and reaches real tasks."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from typing import Any

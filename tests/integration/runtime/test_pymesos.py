@@ -1,7 +1,5 @@
 """A framework and an executor on pymesos, unmodified, with a real master and agent on loopback."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from pathlib import Path

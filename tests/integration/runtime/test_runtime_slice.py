@@ -1,7 +1,5 @@
 """The way of a task from its offer to its end, seen by a framework that knows nothing but HTTP and JSON."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.programs import Programs, Scheduler

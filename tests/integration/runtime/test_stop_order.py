@@ -1,7 +1,5 @@
 """Which processes of a command or a pod get SIGTERM, and when. With a real agent."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

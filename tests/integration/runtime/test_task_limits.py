@@ -1,7 +1,5 @@
 """A real agent with the flags that the inventory of `init` gives it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A task is all of its processes, and has its own environment, secrets and limits. With a real agent."""
 
-from __future__ import annotations
-
 import math
 import os
 import pwd

@@ -1,7 +1,5 @@
 """A real master, agent and Marathon with a login of each kind: what each may see and do, and what is logged."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -3,8 +3,6 @@
 The result is the table in docs/reference/rights.md. `GOLDEN=update` writes it.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

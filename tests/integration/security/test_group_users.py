@@ -1,7 +1,5 @@
 """Each top-level group has an account of its own. The agent creates them in a private copy of /etc."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

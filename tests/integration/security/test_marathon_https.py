@@ -3,8 +3,6 @@
 Their keystore is of the kind that Java made before it took to PKCS #12.
 """
 
-from __future__ import annotations
-
 import http.client
 import signal
 import socket

@@ -1,7 +1,5 @@
 """`secure: true` with the bundled programs, configured by the files that hosts get: moved from open, rotated, asked."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import signal

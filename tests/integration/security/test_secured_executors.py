@@ -1,7 +1,5 @@
 """Executors that were started before their agent asked for tokens and TLS, or that no longer trust it: tasks go on."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import signal

@@ -1,7 +1,5 @@
 """An open cluster becomes a secured one while it works, and goes back: its servers are restarted one by one."""
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import json
@@ -114,7 +112,7 @@ class Cluster:
                 answer = connection.getresponse()
                 found = answer.read()
                 return found if answer.status in (200, 201) else None
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 continue
             finally:
                 connection.close()
@@ -206,7 +204,7 @@ def answers(port: int) -> bool:
     try:
         connection.request("GET", "/")
         return connection.getresponse().status == 200
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
     finally:
         connection.close()

@@ -1,7 +1,5 @@
 """A real master and agent that speak TLS only and ask everybody who they are: by a framework, by operators."""
 
-from __future__ import annotations
-
 import asyncio
 import getpass
 import http.client

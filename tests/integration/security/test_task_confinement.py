@@ -1,7 +1,5 @@
 """What keeps one account's tasks from harming another's on a host: ports, setuid programs, processes and volumes."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

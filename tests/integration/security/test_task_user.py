@@ -1,7 +1,5 @@
 """With `--task_user`, nothing that an app or a pod defines runs as root."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The packages of a bundle: apt fetches them from a signed repository, and installs them from the bundle's own."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import subprocess

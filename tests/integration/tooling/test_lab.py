@@ -1,7 +1,5 @@
 """Real labs on this machine's Docker engine: hosts that behave like hosts, and nothing left of them afterwards."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

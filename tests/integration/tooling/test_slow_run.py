@@ -1,7 +1,5 @@
 """What `make test-slow` runs again and what it reports, in a repository of three small modules."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

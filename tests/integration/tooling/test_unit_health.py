@@ -1,7 +1,5 @@
 """The check that ends each scenario on hosts finds broken units in a real systemd, and passes those that recovered."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster.control_machines import sh

@@ -1,7 +1,5 @@
 """Every command that prints a JSON document prints the fields that are recorded, on a real host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from mesosctl.lab import Lab

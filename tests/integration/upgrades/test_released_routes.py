@@ -1,7 +1,5 @@
 """Every HTTP route that was released still answers, on real servers."""
 
-from __future__ import annotations
-
 import http.client
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """mesosctl works with the oldest packages that pyproject.toml allows, and with today's newest Python and packages."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -4,8 +4,6 @@ The servers listen on loopback. Their files are the rendered ones, moved to a fo
 each other by absolute paths, so each server sees them at /usr/share/java, in its own mount namespace.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import Iterator

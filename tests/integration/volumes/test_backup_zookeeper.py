@@ -1,7 +1,5 @@
 """Copies of trees in a real ZooKeeper, through the client that `mesosctl backup` has."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable, Iterator

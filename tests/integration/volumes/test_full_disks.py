@@ -1,7 +1,5 @@
 """A real agent, Marathon and Docker engine. The work directory and the engine's root are two small file systems."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The copy that ends a pause before the transfer, on small ext4, XFS and btrfs disks, with real servers and sshd."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Residency with a real master and a real agent: what a task writes into its volume is there for those after it."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Persistent volumes, from the reservation that a framework makes to what its tasks and pods find."""
 
-from __future__ import annotations
-
 import os
 import pwd
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`restore --app`, with a real ZooKeeper, Marathon, master, agent, sshd and GNU tar."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Downloads and uploads of any size, with a real sshd."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Volumes as tar streams, with a real Marathon, master, agent, sshd and GNU tar."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

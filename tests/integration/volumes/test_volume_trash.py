@@ -1,7 +1,5 @@
 """`mesosctl volume` as an operator types it, with a real Marathon, master and agent."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Plays the tasks of the roles on fake hosts, without Ansible."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Collection, Sequence
 from functools import cache

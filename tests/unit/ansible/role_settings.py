@@ -4,8 +4,6 @@ They are an entry point of their own in `meta/argument_specs.yml`, which no task
 would validate them on every host in every run, and quote wrong values, passwords included.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The inventory for Ansible, and what the roles say of themselves."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

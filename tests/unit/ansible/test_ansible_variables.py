@@ -1,7 +1,5 @@
 """Clusters that Ansible's variables declare, and what is said of wrong ones."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The changes that a playbook leaves to `mesosctl bootstrap`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace

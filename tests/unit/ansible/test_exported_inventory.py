@@ -1,7 +1,5 @@
 """The exported inventory logs in as Ansible does, and contains no secret."""
 
-from __future__ import annotations
-
 import getpass
 from pathlib import Path
 from typing import Any

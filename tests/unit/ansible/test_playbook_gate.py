@@ -1,7 +1,5 @@
 """A playbook passes the gate of `bootstrap` once, before any of its tasks writes."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from itertools import cycle

@@ -1,7 +1,5 @@
 """`ansible-doc` shows the settings that each role reads. After a wanted change: GOLDEN=update pytest THIS-FILE."""
 
-from __future__ import annotations
-
 import copy
 import json
 import re

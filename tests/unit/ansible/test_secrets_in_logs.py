@@ -1,7 +1,5 @@
 """No secret reaches Ansible's output, and the search that proves it finds them in every encoding."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Marathon's answers about apps and tasks, and a clock for following them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """A stand-in for Marathon that knows only stored definitions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """`mesosctl app` around its work: which Marathon, secrets, completion, and how quickly it starts."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

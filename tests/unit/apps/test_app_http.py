@@ -1,7 +1,5 @@
 """The toolkit's HTTP client, and Marathon's answers as errors."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

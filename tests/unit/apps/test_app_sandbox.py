@@ -1,7 +1,5 @@
 """Sandbox files read from an agent, and where Marathons, masters and agents are."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 from typing import Any

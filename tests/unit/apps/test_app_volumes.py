@@ -1,7 +1,5 @@
 """Volumes and tasks as the client reads them from an agent's `/state`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

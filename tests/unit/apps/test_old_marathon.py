@@ -1,7 +1,5 @@
 """A command refuses to change anything in a bundled Marathon that is older than `OLDEST_RELEASE`."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from unittest.mock import MagicMock
 

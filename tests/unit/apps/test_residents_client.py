@@ -1,7 +1,5 @@
 """The client of the steps that hold and move instances with volumes."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Ages are measured on the servers' clocks, whatever the control machine's says."""
 
-from __future__ import annotations
-
 import time
 from datetime import UTC, datetime
 from email.utils import formatdate

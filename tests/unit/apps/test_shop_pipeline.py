@@ -1,7 +1,5 @@
 """examples/shop/pipeline.sh, with a mock of mesosctl that records its arguments."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the command line in the test's process, and lists its commands."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

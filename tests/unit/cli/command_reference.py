@@ -1,7 +1,5 @@
 """Generates the last part of docs/reference/commands.md from the commands' own usage, help and options."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """The command line as a whole: its table of commands, how quickly it starts, how it ends, and completion."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import re

@@ -1,7 +1,5 @@
 """`mesosctl api`, and how it and `app exec` keep a login from other servers."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.apps.operations.api_call import build_api_call

@@ -1,7 +1,5 @@
 """What a run looks like: the summary on one screen, the JSON document, plain lines, the live table, the changes."""
 
-from __future__ import annotations
-
 import io
 import itertools
 import json

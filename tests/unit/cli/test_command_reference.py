@@ -1,7 +1,5 @@
 """Every command has a usable help text. GOLDEN=update writes the generated part of docs/reference/commands.md."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """Tests how the start of a local cluster cleans up after Ctrl-C. No program is started."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl import dev

@@ -1,7 +1,5 @@
 """Every command that changes something has --dry-run, and then changes nothing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A command with nothing but a login warns of a certificate that expires soon, and never accepts an expired one."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import threading

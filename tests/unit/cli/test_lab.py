@@ -1,7 +1,5 @@
 """What a lab works out before it makes anything: roles, inventory, package sources, refusals."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """The plan that the user approves says what will happen to the hosts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """On an unsupported platform, programs print one sentence and exit with 4."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Collects the names that are stored, or sent between master and agent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Stored data of a later release: each program says what it found, and changes nothing."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import tarfile

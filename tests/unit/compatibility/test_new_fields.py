@@ -1,7 +1,5 @@
 """`rollback` warns about the fields of apps, pods and jobs that the oldest supported release does not have."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from mesosctl.operations.upgrade import features

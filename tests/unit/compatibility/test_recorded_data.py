@@ -1,7 +1,5 @@
 """Today's runtime opens what each release stored, finds the same values, and keeps every key when it writes them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import zlib

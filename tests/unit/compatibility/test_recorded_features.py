@@ -1,7 +1,5 @@
 """Today's code opens the users, secrets, jobs, trash, routes, names and certificates that each release stored."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from urllib.parse import unquote

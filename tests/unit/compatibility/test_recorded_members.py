@@ -4,8 +4,6 @@ In the recorded cluster, h1 is the server and h3 an agent without room for the n
 removed, and the SSH keys were replaced.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

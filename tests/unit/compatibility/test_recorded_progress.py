@@ -1,7 +1,5 @@
 """Today's `restore` and `volume import` recognise the progress that each release stored, since 0.12.0."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

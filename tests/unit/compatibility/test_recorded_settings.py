@@ -1,7 +1,5 @@
 """Today's plan understands the applied settings that each release left on a host, since 0.12.0."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

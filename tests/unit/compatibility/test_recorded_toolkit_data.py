@@ -1,7 +1,5 @@
 """Today's toolkit opens what each release stored on control machines and hosts, and finds the same values."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

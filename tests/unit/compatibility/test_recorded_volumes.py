@@ -1,7 +1,5 @@
 """Today's code opens the volume exports, backups with volumes and unfinished moves that each release stored."""
 
-from __future__ import annotations
-
 import io
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """A released name disappears only through the changelog, and nothing is offered without being recorded."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 

@@ -6,8 +6,6 @@ new is recorded by
     python -m tests.unit.compatibility.test_stored_names
 """
 
-from __future__ import annotations
-
 import typing
 from pathlib import Path
 

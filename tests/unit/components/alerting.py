@@ -1,7 +1,5 @@
 """A cluster with receivers of alerts, and its rendered files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

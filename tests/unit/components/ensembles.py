@@ -1,7 +1,5 @@
 """ZooKeeper ensembles, the facts of their servers, and what is refused for them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The keys and facts with which tests render hosts."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from mesosctl.facts import Facts, make_typical_facts

@@ -1,7 +1,5 @@
 """Receivers of alerts: their keys in the inventory, Alertmanager's files, and reports of failed notifications."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The files and variables that executors of Apache Mesos need where the cluster has TLS."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Signing keys of apt's repositories, in every form in which repositories offer them."""
 
-from __future__ import annotations
-
 import base64
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Clusterd as a distribution: its inventory, its repository for each system, and the advice on control groups."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a host has already of Docker: engines, clients and package sources, and what is used, added or refused."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

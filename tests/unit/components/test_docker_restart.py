@@ -1,7 +1,5 @@
 """The restart of a running Docker engine: what it needs on each host, and its shell functions on a prepared folder."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The inventory's `packages`. What apt and dnf do with them is tested on hosts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Which rules a firewall gets and loses. tests/cluster/networks/test_firewall.py tries them with the real programs."""
 
-from __future__ import annotations
-
 import errno
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """What mesosctl says before Docker's first start reloads firewalld. The listings have the layout of firewalld 1.3."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.facts import firewalld_state

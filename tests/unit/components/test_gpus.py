@@ -1,7 +1,5 @@
 """Marathon gets `gpu_resources` with a cluster's first GPUs, and no later run or other machine changes that choice."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 

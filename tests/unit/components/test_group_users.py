@@ -1,7 +1,5 @@
 """The accounts of groups, and the agents' logins for registries, from the inventory to the programs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

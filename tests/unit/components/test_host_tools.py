@@ -1,7 +1,5 @@
 """The programs that mesosctl runs on hosts are declared, and installed where they are missing."""
 
-from __future__ import annotations
-
 import io
 import re
 import shutil

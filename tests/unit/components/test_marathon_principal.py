@@ -1,7 +1,5 @@
 """Marathon gets another principal while its tasks run on Apache Mesos."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import threading

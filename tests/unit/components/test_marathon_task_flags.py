@@ -1,7 +1,5 @@
 """The inventory's keys for images and grace periods reach the options of Marathon's core."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

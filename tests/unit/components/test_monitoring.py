@@ -1,7 +1,5 @@
 """What monitoring puts on which hosts, how Prometheus asks secured programs, and what is read of Apache's programs."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

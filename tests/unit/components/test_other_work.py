@@ -1,7 +1,5 @@
 """What a first installation does about a host's bridges, routes, services, containers, limits and Java."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

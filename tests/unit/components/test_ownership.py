@@ -1,7 +1,5 @@
 """Touch only what is ours: what a run claims, what is refused, and what is deleted."""
 
-from __future__ import annotations
-
 import getpass
 import grp
 import os

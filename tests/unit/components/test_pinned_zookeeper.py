@@ -1,7 +1,5 @@
 """The release of ZooKeeper for systems without a package: who gets it, and how it reaches the control machine."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Every resource of every component can be described to the user who has to approve a plan."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The authorities of mirrors and registries are where each release of Docker looks for them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What is refused before a host is touched, as a table: what the hosts have, what the inventory wants."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Which changes of masters, agents and Marathon are refused: what the hosts have, what the inventory declares."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import re

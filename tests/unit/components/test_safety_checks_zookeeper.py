@@ -1,7 +1,5 @@
 """What is refused for the sake of ZooKeeper's data, as tables: what the hosts have, what the inventory declares."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """An inventory that does not mention SELinux turns it on nowhere."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from dataclasses import replace

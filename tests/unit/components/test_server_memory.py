@@ -1,7 +1,5 @@
 """An agent does not offer the memory that the servers on its host need."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch

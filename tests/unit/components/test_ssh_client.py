@@ -1,7 +1,5 @@
 """The masters' SSH client configuration as OpenSSH reads it, and the ports in it."""
 
-from __future__ import annotations
-
 import getpass
 import subprocess
 from dataclasses import replace

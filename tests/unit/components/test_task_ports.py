@@ -3,8 +3,6 @@
 tests/integration/networks/test_task_port_rules.py sends packets at the rules.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What each distribution puts on a host, and that the links into a release can be laid, moved and taken away."""
 
-from __future__ import annotations
-
 import io
 import re
 import subprocess

@@ -5,8 +5,6 @@ what is no file, with modes, owners and what is restarted. Of hosts with the sam
 wanted change: GOLDEN=update pytest tests/unit/components/test_tasks_golden.py, then read the diff.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import importlib
 import os

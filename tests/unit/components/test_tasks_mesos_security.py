@@ -1,7 +1,5 @@
 """What hosts are given for authentication and TLS, read by the programs' own code."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The questions that hosts put to masters and agents, asked of a small server here."""
 
-from __future__ import annotations
-
 import subprocess
 import threading
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Components whose resources depend on what the host says of itself, as tables; and the quoting of templates."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from dataclasses import replace

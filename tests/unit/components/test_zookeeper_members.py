@@ -1,7 +1,5 @@
 """In which steps the ZooKeeper ensemble gets to its declared members."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.facts import Facts

@@ -1,7 +1,5 @@
 """TLS for ZooKeeper: the hosts' files, the phases of a running ensemble, and what `check` says."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

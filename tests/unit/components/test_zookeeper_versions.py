@@ -1,7 +1,5 @@
 """What is refused because of ZooKeeper's release."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

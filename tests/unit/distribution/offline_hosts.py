@@ -1,7 +1,5 @@
 """Hosts that are installed from a bundle."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """The bundled runtime: complete, on its own, and the same bytes for the same content."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Bundles: the file, what an inventory needs, and what a host is sent."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Bundles for the RHEL family: systems, repositories, dnf's table, and what a host is sent."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Tarballs of the inventory: fetched from a real server on loopback, refused when they are not what was promised."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import threading

@@ -1,7 +1,5 @@
 """The decisions of the engine that need no host: order of restarts, limits, locks, masking, the audit log, causes."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os

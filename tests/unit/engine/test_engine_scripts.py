@@ -1,7 +1,5 @@
 """The programs with which the engine asks hosts are clean in every shell that may read them."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

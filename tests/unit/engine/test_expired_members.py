@@ -1,7 +1,5 @@
 """The order of restarts in every ensemble of two to five servers whose certificates may have expired."""
 
-from __future__ import annotations
-
 from itertools import combinations_with_replacement
 
 import pytest

@@ -1,7 +1,5 @@
 """Which Python interpreters the facts find, and in which order."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How the facts find the port of sshd."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from importlib.resources import files

@@ -1,7 +1,5 @@
 """`facts/zookeeper.sh` on processes that come and go."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

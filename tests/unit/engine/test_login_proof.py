@@ -1,7 +1,5 @@
 """After its packages have changed, a host must accept a new login before others of its kind get them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock

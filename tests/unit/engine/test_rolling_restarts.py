@@ -1,7 +1,5 @@
 """In which order a stage takes hosts through it, if some of them restart a service."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path

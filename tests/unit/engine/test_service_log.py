@@ -4,8 +4,6 @@ Each case holds the reason, a log, the errors beside it and the journal, as prog
 Apache's of 1.11; others follow reports of Marathon's users.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

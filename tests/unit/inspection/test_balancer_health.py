@@ -1,7 +1,5 @@
 """What `status` and `doctor` make of the reports of ingress hosts and of the names service."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The preflight check: tables of facts, and what is found in them."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """What `doctor` and `check` make of the probes of clients, and of another program on port 53."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the check of package sources asks a host, and how it judges the answer."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The lines are what curl 7.88, wget 1.21, git 2.39, apt 2.6, dnf 4.14 and Maven 3.8 printed where there is no network.
 """
 
-from __future__ import annotations
-
 import base64
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Commands and logs: what is cut out of what a host prints."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

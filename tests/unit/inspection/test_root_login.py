@@ -1,7 +1,5 @@
 """Which settings of sshd keep the start scripts out."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.facts import root_login

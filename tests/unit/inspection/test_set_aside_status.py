@@ -1,7 +1,5 @@
 """`status` and `doctor` name what Marathon and the master have set aside, with the way to delete it."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

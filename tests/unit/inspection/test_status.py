@@ -1,7 +1,5 @@
 """The state of services: what hosts answer, and the verdict on the ensemble."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """How the suite of `verify` is spread over hosts and processes; what it finds on real hosts is in tests/cluster."""
 
-from __future__ import annotations
-
 import base64
 import os
 import re

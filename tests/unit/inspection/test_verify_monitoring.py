@@ -1,7 +1,5 @@
 """The checks of `verify` on a Prometheus that has only just started, and has not discovered anything yet."""
 
-from __future__ import annotations
-
 import importlib.util
 from itertools import chain, repeat
 from types import SimpleNamespace

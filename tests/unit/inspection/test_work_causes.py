@@ -1,7 +1,5 @@
 """What `status` and `doctor` make of apps, probes, sessions, Pythons and certificates."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """Hosts differ: their agents' settings, zones and disks, and what is refused."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One small inventory a case, beside it the text that `mesosctl validate` shall print. A new case needs no code."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`mesosctl init`, `validate` and `schema`, and the ways in which a command gets its inventory."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

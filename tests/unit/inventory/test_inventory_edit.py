@@ -1,7 +1,5 @@
 """Hosts are taken out of an inventory file, and the rest of it stays as it was written."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

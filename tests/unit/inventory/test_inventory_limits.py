@@ -1,7 +1,5 @@
 """The inventory changes the servers' limits, and refuses a name with which a server would not start."""
 
-from __future__ import annotations
-
 from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.tasks.marathon import configuration

@@ -1,7 +1,5 @@
 """What becomes of a valid inventory: defaults, merging, secrets, state, and the place of problems in odd files."""
 
-from __future__ import annotations
-
 import base64
 import hmac
 from pathlib import Path

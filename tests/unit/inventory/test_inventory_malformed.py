@@ -1,7 +1,5 @@
 """Hundreds of malformed inventories: never a traceback, always a place within the file, never a secret."""
 
-from __future__ import annotations
-
 import copy
 import re
 from pathlib import Path

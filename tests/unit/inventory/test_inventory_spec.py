@@ -1,7 +1,5 @@
 """The spec, the model, the JSON Schema, the example and what `init` writes say the same."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 import sys

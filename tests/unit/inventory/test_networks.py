@@ -1,7 +1,5 @@
 """A host's address for its peers and for SSH, IPv6, and the network of Docker's bridge."""
 
-from __future__ import annotations
-
 import os
 import socket
 from dataclasses import replace

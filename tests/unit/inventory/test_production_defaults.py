@@ -1,7 +1,5 @@
 """The defaults: who gets them, what overrides them, and what is left out."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -5,8 +5,6 @@
 after a wanted change: GOLDEN=update pytest tests/unit/inventory/test_takeover.py, then read the diff.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

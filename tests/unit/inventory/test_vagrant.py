@@ -1,7 +1,5 @@
 """inventory.vagrant.yaml is an inventory like any other, and the only place that says which machines there are."""
 
-from __future__ import annotations
-
 import os
 import re
 import runpy

@@ -1,7 +1,5 @@
 """Volumes as agents report them, and their contents."""
 
-from __future__ import annotations
-
 import dataclasses
 import io
 import tarfile

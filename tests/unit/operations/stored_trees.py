@@ -1,7 +1,5 @@
 """The trees of Mesos and Marathon in ZooKeeper."""
 
-from __future__ import annotations
-
 import zlib
 from urllib.parse import quote
 

@@ -1,7 +1,5 @@
 """`mesosctl state export` and `import`: what a second control machine takes over, and what it keeps."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The file of `mesosctl backup` and `state export`: whole, secret, and refused if anything is wrong with it."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

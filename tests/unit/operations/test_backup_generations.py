@@ -147,7 +147,7 @@ class Folder:
                 inject_fault(patch, error, self.random.randrange(7))
             try:
                 return new.store(self.file, keep, self.now)
-            except (Killed, MesosctlError):
+            except Killed, MesosctlError:
                 assert error
                 return None
 

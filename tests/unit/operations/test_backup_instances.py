@@ -1,7 +1,5 @@
 """Which instances a restore holds for the volumes of its backup, checked with the runtime's own records."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What a restore writes into ZooKeeper, given what the cluster has, from nodes as the bundled runtime writes them."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """How members join and leave the ZooKeeper ensemble: who is restarted when, and what happens if a server fails."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import cast
 

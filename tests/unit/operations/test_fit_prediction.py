@@ -4,8 +4,6 @@ Both sides read what they would read in a cluster. Marathon gets a parsed defini
 the JSON of Marathon's API and of the master's `/slaves`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, replace
 from random import Random

@@ -1,7 +1,5 @@
 """The decisions of `restore --app`. `tests/integration/volumes/test_restore_apps.py` carries them out."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache
 from unittest.mock import MagicMock, Mock

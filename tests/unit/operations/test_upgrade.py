@@ -1,7 +1,5 @@
 """Upgrades: which hosts go first, when one has failed, and what is refused."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The versions of an upgrade: which ones `--to` chooses, what is refused, and what people read before they agree."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The file of `volume export`: any tar reads it, and `volume import` notices any damage."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import tarfile

@@ -2,8 +2,6 @@
 it ends with, whatever comes in its way.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The exit codes in docs/reference/commands.md agree with the code, and the manual's links lead somewhere."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The commands and inventories that a reader copies from the manual are accepted."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterator

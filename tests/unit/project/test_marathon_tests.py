@@ -1,7 +1,5 @@
 """The tables of Marathon's own integration tests (tests/data/marathon-tests.d): true as far as a program can tell."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

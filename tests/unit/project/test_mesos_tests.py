@@ -1,7 +1,5 @@
 """The tables of Apache Mesos' own tests (tests/data/mesos-tests.d): complete, and true as far as a program can tell."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The gate's labs differ, and the slow tier has every pair of a site's values."""
 
-from __future__ import annotations
-
 from itertools import combinations, product
 
 from tests.helpers.sites.site_table import GATE, PAIRS, Control, Downloads, Listing, Login

@@ -18,7 +18,7 @@ HEAVY_LIBRARIES |= {"paramiko", "pytest", "subprocess", "yaml"}
 HEAVY_PACKAGES = {f"mesosctl.{name}" for name in ("engine", "operations", "resources", "runtime", "tasks.components")}
 HEAVY_PACKAGES |= {"mesosctl.apps.operations"}
 HEAVY = HEAVY_LIBRARIES | HEAVY_PACKAGES
-"""If a test finds one of these, import it inside the function that needs it."""
+"""If a test finds one of these, import it with `lazy import`."""
 
 PROGRAM = """
 import sys, click, pathlib, locale, importlib

@@ -1,7 +1,5 @@
 """docs/reference/timeouts.md lists every flag and every field of a definition that sets a timer of the runtime."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

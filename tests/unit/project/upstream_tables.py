@@ -1,7 +1,5 @@
 """Reads and checks the tables that map another project's tests to ours."""
 
-from __future__ import annotations
-
 import ast
 from dataclasses import dataclass
 from functools import cache

@@ -1,7 +1,5 @@
 """Operators and hosts for the tests of the cluster's SSH keys."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the hosts of a secured cluster get: an agent-only host nothing but its own identity."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

@@ -1,7 +1,5 @@
 """Certificates from a company's CA: `browser_certificate`, `mesos.tls`, and a keystore for Marathon."""
 
-from __future__ import annotations
-
 import base64
 import ssl
 import subprocess

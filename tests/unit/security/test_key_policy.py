@@ -1,7 +1,5 @@
 """Whether a cluster gets operator keys, how the choice is remembered, and when an installed key is removed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """The cluster's SSH keys, with several operators: each has a key of their own, the nodes' key is shared."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Secrets that the inventory does not name: what a file held before a password was changed, and private keys."""
 
-from __future__ import annotations
-
 import difflib
 import functools
 import json

@@ -1,7 +1,5 @@
 """`secure: true`: what it makes, where it keeps it, and that the programs accept it."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import socket

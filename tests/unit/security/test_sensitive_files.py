@@ -3,8 +3,6 @@
 The programs are dry runs of the real shell code over prepared files.
 """
 
-from __future__ import annotations
-
 import base64
 import subprocess
 from collections.abc import Sequence

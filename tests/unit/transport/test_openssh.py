@@ -1,7 +1,5 @@
 """OpenSSH client configurations: each is read as the real `ssh -G` reads it."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import re

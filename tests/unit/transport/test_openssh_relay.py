@@ -1,7 +1,5 @@
 """Which failures of a handshake the relay reports itself, and which it leaves for `ssh` to explain."""
 
-from __future__ import annotations
-
 import errno
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """One place decides whether a service is reached directly or through SSH."""
 
-from __future__ import annotations
-
 import ast
 import re
 import socket

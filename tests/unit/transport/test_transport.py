@@ -1,7 +1,5 @@
 """The parts of the transport that need no server: settings, known hosts, keys, lines."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Describes each field of an app, and of a group of apps. The topics that most people need come first."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from mesosctl.apps.definitions.reference import common

@@ -3,8 +3,6 @@
 The paths are relative to the enclosing object, and `place_below` completes them. The example comes from that place too.
 """
 
-from __future__ import annotations
-
 from mesosctl.apps.definitions.reference.description import Field
 
 SECONDS = "seconds"

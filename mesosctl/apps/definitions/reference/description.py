@@ -1,7 +1,5 @@
 """The classes with which the fields of apps, pods, groups and jobs are described."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass, replace
 

@@ -1,7 +1,5 @@
 """Joins the descriptions of fields with their types, and describes the fields that have no effect or are refused."""
 
-from __future__ import annotations
-
 import textwrap
 from dataclasses import dataclass
 from functools import cache

@@ -1,7 +1,5 @@
 """Describes each field of a job. The topics that most people need come first."""
 
-from __future__ import annotations
-
 from mesosctl.apps.definitions.reference import common
 from mesosctl.apps.definitions.reference.common import CORES, MEGABYTES, SECONDS
 from mesosctl.apps.definitions.reference.description import Field, Topic, place_below

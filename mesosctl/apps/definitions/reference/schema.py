@@ -5,8 +5,6 @@ that is left out, enumerated values in any case, comments such as `_note`, numbe
 `${var.NAME}` for a number. Ranges, and rules that involve several fields, are left to `mesosctl app apply --dry-run`.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Explains why a running app may have no output: most programs buffer what they write to a file."""
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.apps.inspection.causes.cause import Cause, get_image, join_command

@@ -1,7 +1,5 @@
 """Defines `Cause`, a recognized mistake together with its correction."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

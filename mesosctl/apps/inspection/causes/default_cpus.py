@@ -1,7 +1,5 @@
 """Recognizes an app that cannot be placed because each instance reserves the default of one whole CPU."""
 
-from __future__ import annotations
-
 from mesosctl.apps.inspection.causes.cause import Cause, make_cause_with_fields
 from mesosctl.clients.state import DECLINE_REASON_TEXTS, AppState
 

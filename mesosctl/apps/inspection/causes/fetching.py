@@ -1,7 +1,5 @@
 """Recognizes mistakes in `fetch`: a path that the agent does not have, and a program that is not executable."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Looks for the common mistakes in the apps of a release: while the release waits, when it fails, and afterwards."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Recognizes an HTTP health check that asks for a page that the app does not have."""
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.apps.inspection.causes.cause import Cause

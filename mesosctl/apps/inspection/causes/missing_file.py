@@ -3,8 +3,6 @@
 A task starts in an empty directory on an agent, its sandbox. Newcomers often expect it to start in their own folder.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

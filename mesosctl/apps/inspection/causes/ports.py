@@ -5,8 +5,6 @@ In a container with its own network, the program chooses its port, so the usual 
 third mistake is to listen only on a loopback address.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Recognizes a value in `env` that refers to another variable. No shell reads such a value, so nothing expands it."""
 
-from __future__ import annotations
-
 import re
 
 from mesosctl.apps.inspection.causes.cause import Cause, get_quotable_command, join_command

@@ -1,7 +1,5 @@
 """Recognizes a volume that cannot be mounted at an absolute path, because the app has no image."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 

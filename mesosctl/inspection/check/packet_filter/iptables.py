@@ -1,7 +1,5 @@
 """Parses the table `filter` in the output of iptables-save and its variants."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

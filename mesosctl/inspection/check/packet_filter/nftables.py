@@ -1,7 +1,5 @@
 """Parses the output of `nft --json list ruleset`, which libnftables-json(5) describes."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Finds the ports of a host that its plain iptables or nftables rules close."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import product
@@ -31,7 +29,7 @@ def find_filtered_ports(view: HostView, needed: list[Port]) -> FilteredPorts:
     tables = _parse_iptables(firewall, is_ipv6=is_ipv6)
     try:
         tables += _parse_nftables(firewall, is_ipv6=is_ipv6)
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         result.is_uncertain = True
 
     for table in tables:

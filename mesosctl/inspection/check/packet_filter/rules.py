@@ -4,8 +4,6 @@ Only the usual conditions are understood. For any other, both branches are follo
 possible outcomes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto

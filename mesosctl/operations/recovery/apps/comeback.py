@@ -6,8 +6,6 @@ backup's data into the app's volumes. Finally, `start_apps` sends the definition
 the label.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

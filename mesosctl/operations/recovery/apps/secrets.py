@@ -3,8 +3,6 @@
 Only the secrets that the restored apps use are examined. A secret that exists in the cluster is never overwritten.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -21,6 +19,7 @@ from mesosctl.operations.backup.contents import Data, Znode
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import secret_key_file
 from mesosctl.shared import secret_cipher
+lazy from mesosctl.clients import zookeeper as clients_zookeeper
 
 
 class SecretState(StrEnum):
@@ -105,11 +104,9 @@ def _read_present_records(context: ClusterReader, backup: Data, names: Sequence[
     Marathon's API cannot be used for this, because it never returns the value of a secret. `backup` only supplies the
     path of each record, which is the same in every cluster.
     """
-    from mesosctl.clients.zookeeper import open_session
-
     nodes = {}
     if names:
-        with suppress(MesosctlError), open_session(context.cluster) as zookeeper:
+        with suppress(MesosctlError), clients_zookeeper.open_session(context.cluster) as zookeeper:
             for path in (trees.find_node_path(backup, trees.SECRET + name) for name in names):
                 nodes[path] = Znode(zookeeper.get(context.cluster.marathon.zk_path + path)[0])
     return Data(mesos={}, marathon=nodes)

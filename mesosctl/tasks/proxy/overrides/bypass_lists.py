@@ -1,7 +1,5 @@
 """Adds the cluster's hosts and the inventory's exceptions to an older no_proxy that wins over mesosctl's."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Turns the edits of overriding files into resources. They show no diff, because such a file may hold any password."""
 
-from __future__ import annotations
-
 import hashlib
 import shlex
 from dataclasses import replace

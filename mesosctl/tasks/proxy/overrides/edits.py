@@ -4,8 +4,6 @@ A disabled setting stays in its file with a marker, and an overwritten value is 
 in the file's present text, so whatever its owner has changed in the meantime survives.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import field, replace

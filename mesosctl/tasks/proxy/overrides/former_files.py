@@ -5,8 +5,6 @@ mesosctl's settings win. From then on the copy is the site's to edit. When the o
 edits.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from dataclasses import replace

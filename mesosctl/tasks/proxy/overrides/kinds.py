@@ -1,7 +1,5 @@
 """The kinds of files that can override the proxy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 

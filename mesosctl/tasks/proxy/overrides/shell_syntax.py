@@ -3,8 +3,6 @@
 Assignments in functions, aliases, subshells and here-documents do not count, nor do those for a single command.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

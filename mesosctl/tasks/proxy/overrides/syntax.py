@@ -4,8 +4,6 @@ The tools can print their settings, but not the positions that an edit needs. Ea
 the settings that win over mesosctl's, and none for a single destination.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -4,8 +4,6 @@
 formats, see git-config(1) and the address type PROXY in socat(1).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

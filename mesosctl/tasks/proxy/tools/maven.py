@@ -4,8 +4,6 @@ This automates the chapter "Maven Proxy" of docs/install-guide.md. Maven has one
 module `maven_settings` merges mesosctl's elements into the user's existing file.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator
@@ -136,7 +134,7 @@ def list_older_exceptions(cluster: Cluster, facts: Facts) -> dict[str, list[str]
         path = _settings_path(user)
         try:
             proxies = maven_settings.active_proxies(maven_settings.unmerge(facts.files.get(path, "")))
-        except (maven_settings.InvalidSettings, ElementTree.ParseError):
+        except maven_settings.InvalidSettings, ElementTree.ParseError:
             continue  # a safety check reports it
 
         replaced = [fields for protocol in _list_protocols(cluster) for fields in proxies.get(protocol, ())]

@@ -5,8 +5,6 @@ bytes, so all other elements, comments and formatting stay exactly as they are. 
 https://maven.apache.org/ref/current/maven-settings/settings.html
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Collection
@@ -164,7 +162,7 @@ def _convert_to_utf8(data: bytes) -> bytes:
 
     try:
         return _DECLARED_ENCODING.sub(r"\1UTF-8", data.decode(encoding)).encode()
-    except (LookupError, UnicodeError):
+    except LookupError, UnicodeError:
         raise InvalidSettings(f"the file is not {encoding}") from None
 
 

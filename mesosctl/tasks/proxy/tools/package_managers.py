@@ -3,8 +3,6 @@
 The proxy applies to all repositories. For the formats, see apt.conf(5), apt-transport-http(1) and dnf.conf(5).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """A proxy setting in a configuration file, and the helpers of the tools' parsers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import field

@@ -1,7 +1,5 @@
 """Installs socat, with which the script `gitproxy` (see `git.py`) reaches git:// servers through the proxy."""
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Packages, Resource

@@ -3,8 +3,6 @@
 `TOOL`, at the end, also tells `mesosctl proxy show` how to read the setting back (see `tool.py`).
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host

@@ -25,8 +25,6 @@ It can call these functions:
     saw NAME ADDRESS     in `proxy test`: reads the output of the program NAME, and reports the lines that name a host
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 These users get the proxy in their own files for wget and Maven.
 """
 
-from __future__ import annotations
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.user_account import UserAccount

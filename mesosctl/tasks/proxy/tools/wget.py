@@ -4,8 +4,6 @@ This automates the chapter "Wget Proxy" of docs/install-guide.md. wget2, which F
 /etc/wget2rc instead. For the formats, see "Wgetrc Commands" in wget's manual, and wget2(1).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Definitions of apps: read, compared with what runs, and edited."""
 
-from __future__ import annotations
-
 import io
 import json
 import sys

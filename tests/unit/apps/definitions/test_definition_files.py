@@ -1,7 +1,5 @@
 """Definitions in files as editors save them, and the files of other orchestrators."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Generated texts in every place of a definition: none is changed without a message that names its line."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

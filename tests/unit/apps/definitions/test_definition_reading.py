@@ -1,7 +1,5 @@
 """Ambiguous and oversized definitions, folders, `--var`, and the default network."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

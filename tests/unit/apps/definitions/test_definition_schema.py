@@ -90,7 +90,7 @@ def admit_if_valid(body):
     for setup in (SETUP, APACHE_SETUP):
         try:
             return admit_definition(get_kind(body), body, setup)
-        except (InvalidJson, ValidationError):
+        except InvalidJson, ValidationError:
             continue
     return None
 
@@ -118,7 +118,7 @@ def read_literal_fields(node):
     for key, value in zip(node.keys, node.values, strict=True):
         try:
             fields[ast.literal_eval(key)] = json.loads(json.dumps(ast.literal_eval(value), allow_nan=False))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             continue
     return fields
 

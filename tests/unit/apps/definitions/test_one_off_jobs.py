@@ -1,7 +1,5 @@
 """The temporary job that `job run --app` makes from an app."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`app show` and `app kill` tell when an app may have more copies than it counts."""
 
-from __future__ import annotations
-
 import pytest
 
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE

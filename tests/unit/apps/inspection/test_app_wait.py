@@ -1,7 +1,5 @@
 """What is told of apps, and how a deployment is followed to its end, with a Marathon that plays a script."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The agents and tasks that `nodes` and `tasks` list."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Which ports a release must keep open."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """The decisions of `app apply` and `app rollback`: the plan, when a release has failed, and where a rollback goes."""
 
-from __future__ import annotations
-
 import ast
 import base64
 import re

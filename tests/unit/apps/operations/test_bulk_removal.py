@@ -1,7 +1,5 @@
 """Destroying many apps, pods or groups at once, against Marathon's real API and core with fake agents."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The commands that run, stop and prune jobs, against Marathon's real API and core with fake agents."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

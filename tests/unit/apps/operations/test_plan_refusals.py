@@ -1,7 +1,5 @@
 """What stops a plan for reasons that Marathon cannot know: a mistyped argument, a missing Docker, a doubtful `-f`."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

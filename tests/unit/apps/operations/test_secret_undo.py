@@ -1,7 +1,5 @@
 """Which secrets a failed release takes back."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

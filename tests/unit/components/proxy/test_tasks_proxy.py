@@ -1,7 +1,5 @@
 """The chapter "Proxy": what is rendered is read back by the tool it is for, with a password that hurts everywhere."""
 
-from __future__ import annotations
-
 import configparser
 import os
 import re
