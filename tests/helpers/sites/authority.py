@@ -23,16 +23,18 @@ class Authority:
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "test authority")])
         self.file = folder / "ca.pem"
-        self._write(
-            self.file, self._certificate(self._name, self._key, x509.BasicConstraints(ca=True, path_length=None), days)
+        signs_certificates = x509.KeyUsage(
+            *[False] * 5, key_cert_sign=True, crl_sign=True, encipher_only=False, decipher_only=False
         )
+        extensions = [x509.BasicConstraints(ca=True, path_length=None), signs_certificates]
+        self._write(self.file, self._certificate(self._name, self._key, extensions, days))
 
     def certificate(self, name: str, *addresses: str, days: float = DAYS) -> tuple[Path, Path]:
         """The files of a certificate for these names and addresses, and of its key. It has that many days left."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
         names = [x509.DNSName(name), *(x509.IPAddress(ipaddress.ip_address(each)) for each in addresses)]
-        made = self._certificate(subject, key, x509.SubjectAlternativeName(names), days)
+        made = self._certificate(subject, key, [x509.SubjectAlternativeName(names)], days)
         files = self._folder / f"{name}.pem", self._folder / f"{name}.key"
         self._write(files[0], made)
         files[1].write_bytes(
@@ -43,10 +45,11 @@ class Authority:
         return files
 
     def _certificate(
-        self, subject: x509.Name, key: ec.EllipticCurvePrivateKey, extension: x509.ExtensionType, days: float
+        self, subject: x509.Name, key: ec.EllipticCurvePrivateKey, extensions: list[x509.ExtensionType], days: float
     ) -> x509.Certificate:
+        """Python's default context rejects a certificate without the key identifiers."""
         now = datetime.datetime.now(datetime.UTC)
-        return (
+        builder = (
             x509.CertificateBuilder()
             .subject_name(subject)
             .issuer_name(self._name)
@@ -54,9 +57,12 @@ class Authority:
             .serial_number(x509.random_serial_number())
             .not_valid_before(now - datetime.timedelta(hours=1))
             .not_valid_after(now + datetime.timedelta(days=days))
-            .add_extension(extension, critical=False)
-            .sign(self._key, hashes.SHA256())
+            .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+            .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()), critical=False)
         )
+        for extension in extensions:
+            builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
+        return builder.sign(self._key, hashes.SHA256())
 
     def _write(self, path: Path, certificate: x509.Certificate) -> None:
         path.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
