@@ -1,6 +1,7 @@
 """The kernel wakes the names controller when one of its files changes, or one of its programs exits."""
 
 import asyncio
+import ctypes
 import os
 import subprocess
 from unittest.mock import Mock
@@ -9,9 +10,17 @@ import pytest
 
 from mesosctl.runtime.names.change_watch import watch_for_change
 
+PIDFD_OPEN = 434
+
+
+def open_pidfd(pid, flags=0):
+    return ctypes.CDLL(None).syscall(PIDFD_OPEN, pid, flags)
+
 
 @pytest.mark.parametrize("change", ["echo >>etc/link", "mv new etc/link", "mv new run/file", "rm etc/link", "kill $0"])
-def test_the_kernel_reports_a_change(change, tmp_path):
+def test_the_kernel_reports_a_change(change, tmp_path, monkeypatch):
+    if not hasattr(os, "pidfd_open"):  # the hosts' Python has it, but conda's does not
+        monkeypatch.setattr(os, "pidfd_open", open_pidfd, raising=False)
     setup = "mkdir etc run; touch new run/file; ln -s ../run/file etc/link"
     subprocess.run(["sh", "-c", setup], cwd=tmp_path, check=True)
 
@@ -19,7 +28,7 @@ def test_the_kernel_reports_a_change(change, tmp_path):
         event = asyncio.Event()
         with watch_for_change(event, [f"{tmp_path}/etc/link", f"{tmp_path}/absent/file"], [pid]):
             if event.is_set():
-                pytest.skip("this kernel or Python cannot watch files and processes")
+                pytest.skip("this kernel cannot watch files and processes")
             (tmp_path / "etc/link").read_text()
             await asyncio.sleep(0.01)
             assert not event.is_set()
