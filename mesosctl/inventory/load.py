@@ -6,7 +6,7 @@ a `Loaded`, which has the cluster, the errors and the warnings.
 """
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import field, replace
 from pathlib import Path
 
 from mesosctl.errors import Severity
@@ -87,13 +87,13 @@ def read(
     require_logins: bool = False,
     uses_proxy: bool = True,
     copies_secrets: bool = True,
-    warns_of_omissions: bool = False,
+    is_strict: bool = False,
     state_dir: Path | None = None,
 ) -> Loaded:
     """Read an inventory like `load_inventory`, but return its errors and warnings instead of raising.
 
-    With `require_logins`, the secrets for SSH and sudo must have values too. With `warns_of_omissions`, settings that
-    were probably forgotten, such as passwords, get a warning.
+    With `require_logins`, the secrets for SSH and sudo must have values too. With `is_strict`, values that must not be
+    applied are errors instead of warnings, and settings that were probably forgotten get a warning.
     """
     try:
         with path.open("rb") as file:
@@ -111,7 +111,7 @@ def read(
         require_logins=require_logins,
         uses_proxy=uses_proxy,
         copies_secrets=copies_secrets,
-        warns_of_omissions=warns_of_omissions,
+        is_strict=is_strict,
         state_dir=state_dir,
     )
 
@@ -124,7 +124,7 @@ def read_bytes(
     require_logins: bool = False,
     uses_proxy: bool = True,
     copies_secrets: bool = True,
-    warns_of_omissions: bool = False,
+    is_strict: bool = False,
     state_dir: Path | None = None,
     hosts_without_role: Mapping[str, str] = EMPTY_MAPPING,
 ) -> Loaded:
@@ -147,7 +147,7 @@ def read_bytes(
     cluster = (
         _parse_cluster(source.text, path, reader, hosts_without_role, state_dir) if source.text is not None else None
     )
-    if cluster and warns_of_omissions:
+    if cluster and is_strict:
         warn_of_omissions(cluster, reader)
 
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text a second time without
@@ -178,6 +178,12 @@ def read_bytes(
         else:
             # The character may be intended, as in a password.
             found_problems += [RawProblem(Severity.WARNING, mark, message) for mark, message in invisible_reports]
+
+    refusals = [problem for problem in found_problems if problem.is_refusal]
+    if is_strict:
+        found_problems = [replace(raw, severity=Severity.ERROR) if raw.is_refusal else raw for raw in found_problems]
+    elif cluster and refusals:
+        cluster = replace(cluster, origins=replace(cluster.origins, refusals=source.place_problems(refusals)))
 
     # Add the file's path and the quoted line to each problem.
     problems = source.place_problems(found_problems)

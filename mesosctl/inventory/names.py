@@ -6,7 +6,6 @@
 from contextlib import suppress
 from ipaddress import IPv4Network, ip_address
 
-from mesosctl.errors import Severity
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import SettingsReader
@@ -21,7 +20,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     key, disabled = ("names", "enabled"), "enabled: false"
     if not cluster.can(Capability.NAMES):
         message = "names need the bundled runtime, so tasks will not get them"
-        reader.report_at_path(key, message, involved=(("distribution",),), severity=Severity.WARNING, expected=disabled)
+        reader.refuse_at_path(key, message, involved=(("distribution",),), expected=disabled)
         return
 
     if not cluster.with_role(Role.MARATHON):

@@ -3,6 +3,8 @@
 Only the agents of mesosctl's own implementation of Mesos enforce these limits.
 """
 
+import re
+from dataclasses import fields
 from functools import partial
 
 from mesosctl.settings.cautions import Caution, is_added, is_lowered
@@ -93,3 +95,9 @@ class TaskLimits:
         "they need. An amount of `mem` in the agent's `resources` wins.",
         example="true",
     )
+
+    @property
+    def has_limits(self) -> bool:
+        """Whether any key is turned on. `log_files` counts only together with `log_size`."""
+        values = (getattr(self, key.name) for key in fields(self) if key.name != "log_files")
+        return any(value is True or re.search("[1-9]", str(value)) for value in values)

@@ -21,7 +21,8 @@ class JsonValue(Kind):
         if isinstance(node, nodes.Scalar) and node.null:
             return None
         if isinstance(node, nodes.Scalar) and (reference := re.match(r"env:(?=\w+$)|file:(?!//)", node.text)):
-            reader.warning(node, f"`{reference[0]}` is not resolved in `{path[-1]}`; the hosts get this text as it is")
+            message = f"`{reference[0]}` is not resolved in `{path[-1]}`; the hosts get this text as it is"
+            reader.refuse(node, message, expected="the value itself")
         return self._read_value(node, path, reader)
 
     def _read_value(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:

@@ -39,6 +39,8 @@ class RawProblem:
     message: str
     expected: str = ""
     suggestion: str = ""
+    is_refusal: bool = False
+    """Whether this warning keeps the inventory from being applied. See `SettingsReader.refuse`."""
 
 
 class SettingsReader:
@@ -135,6 +137,15 @@ class SettingsReader:
         mark = at.mark if isinstance(at, Scalar) else at
         self.findings[RawProblem(Severity.WARNING, mark, message, expected, suggestion)] = None
 
+    def refuse(self, at: Mark | Scalar, message: str, *, expected: str) -> None:
+        """Report a value that can be read, but must not be applied, because it would be ignored or do harm.
+
+        `validate` fails, and a safety check refuses every run that applies settings. Other commands only warn, so that
+        a cluster which already has the value can still be inspected, backed up and rolled back.
+        """
+        mark = at.mark if isinstance(at, Scalar) else at
+        self.findings[RawProblem(Severity.WARNING, mark, message, expected, is_refusal=True)] = None
+
     def hide_rest_of_line(self, mark: Mark) -> None:
         """Remember that a secret begins at this position. Messages that quote the line will hide the rest of the
         line.
@@ -166,9 +177,14 @@ class SettingsReader:
         `involved` has the paths of other values that the problem depends on. Nothing is reported if the value at
         `path`, or any involved value, was already reported as invalid.
         """
-        for key_path in (path, *involved):
-            # An invalid section also makes all keys in it invalid.
-            if any(key_path[:length] in self._invalid_paths for length in range(len(key_path) + 1)):
-                return
+        if not self._has_invalid_value(path, *involved):
+            self.findings[RawProblem(severity, self.find_position(path), message, expected, suggestion)] = None
 
-        self.findings[RawProblem(severity, self.find_position(path), message, expected, suggestion)] = None
+    def refuse_at_path(self, path: KeyPath, message: str, *, involved: tuple[KeyPath, ...] = (), expected: str) -> None:
+        """Like `refuse`, but for the value at a path. `involved` is as for `report_at_path`."""
+        if not self._has_invalid_value(path, *involved):
+            self.refuse(self.find_position(path), message, expected=expected)
+
+    def _has_invalid_value(self, *paths: KeyPath) -> bool:
+        # An invalid section also makes all keys in it invalid.
+        return any(path[:length] in self._invalid_paths for path in paths for length in range(len(path) + 1))

@@ -202,7 +202,7 @@ def read_literal_secret(
         return reader.error(mark, f"`{path[-1]}` has more than one line of text", expected=SecretKind.expected)
     reader.warning(mark, PLAIN_TEXT_WARNING, expected=expected)
     if _SHELL_VARIABLE.fullmatch(value):
-        reader.warning(mark, "this secret looks like a variable, but is used as it is written", expected=expected)
+        reader.refuse(mark, "this secret looks like a variable, but is used as it is written", expected=expected)
     return Secret(LITERAL, value)
 
 

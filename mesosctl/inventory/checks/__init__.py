@@ -60,8 +60,6 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         flags.check_clusterd_memory_isolator(cluster, section, agent_flags, reader)
         flags.check_task_variables(cluster, section, agent_flags, reader)
         flags.check_disk_headroom(section, agent_flags, reader)
-    flags.check_volume_retention(cluster, reader)
-    flags.check_task_limits(cluster, reader)
     flags.check_bundled_runtime_options(cluster, reader)
 
     security.check_marathon_principal(cluster, reader)

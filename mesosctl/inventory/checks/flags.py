@@ -16,6 +16,7 @@ from mesosctl.settings.flag_values import (
     exceeds_whole_disk,
     find_unsupported_flags,
     load_marathon_flags,
+    parse_duration_seconds,
     uses_cgroup_isolator,
 )
 from mesosctl.settings.problem import find_closest_match
@@ -134,10 +135,7 @@ def check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str,
 
 
 def check_ignored_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Warn of flags that the bundled runtime accepts but ignores.
-
-    These are not errors, because the programs start with these flags, and existing inventories may have them.
-    """
+    """Refuse flags that the bundled runtime accepts but ignores."""
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
     for program, section, flags in (
@@ -147,15 +145,14 @@ def check_ignored_flags(cluster: DeclaredCluster, reader: SettingsReader) -> Non
     ):
         for flag, subject, reason in find_unsupported_flags(program, flags):
             message = f"the bundled runtime ignores {subject}: {reason}"
-            reader.report_at_path(
-                (*section, "flags", flag), message, involved=(("distribution",),), severity=Severity.WARNING
-            )
+            path = (*section, "flags", flag)
+            reader.refuse_at_path(path, message, involved=(("distribution",),), expected=f"no {subject}")
 
 
 def check_task_variables(
     cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader
 ) -> None:
-    """Warn if the agents' flag `executor_environment_variables` is not a JSON object of strings."""
+    """Refuse the agents' flag `executor_environment_variables` unless it is a JSON object of strings."""
     flag = "executor_environment_variables"
     text = flags.get(flag)
     if text is None or not cluster.can(Capability.KNOWN_FLAGS) or text.startswith("file://"):
@@ -165,51 +162,39 @@ def check_task_variables(
         variables = json.loads(text)
         if isinstance(variables, dict) and all(isinstance(value, str) for value in variables.values()):
             return
-    reader.report_at_path(
+    reader.refuse_at_path(
         (*section, "flags", flag),
         f"agents ignore `{flag}`, because it is not a JSON object of strings",
         involved=(("distribution",),),
-        severity=Severity.WARNING,
         expected="""for instance '{"DATACENTER": "fra1"}'""",
     )
 
 
 def check_disk_headroom(section: KeyPath, flags: Mapping[str, str], reader: SettingsReader) -> None:
-    """Warn of a headroom above 1. It is no error, because an existing cluster may have it."""
     if exceeds_whole_disk(flags.get(HEADROOM, "")):
-        reader.report_at_path(
+        reader.refuse_at_path(
             (*section, "flags", HEADROOM),
             f"`{HEADROOM}` is more than the whole disk, so agents delete the logs of ended tasks at once",
-            severity=Severity.WARNING,
             expected="a fraction, such as 0.1 for 10 %",
         )
 
 
-def check_volume_retention(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    if cluster.volume_retention and not cluster.can(Capability.TRASH):
-        message = (
-            "`volume_retention` has no effect: only the bundled agent has a trash, others delete volumes immediately"
-        )
-        reader.report_at_path(("volume_retention",), message, involved=(("distribution",),), severity=Severity.WARNING)
-
-
-def check_task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    if reader.has_value(("tasks",)) and not cluster.can(Capability.TASK_LIMITS):
-        message = "`tasks` has no effect: only the bundled agent has these settings"
-        expected = "the flags isolation and container_logger in mesos.agent.flags instead"
-        involved = (("distribution",),)
-        reader.report_at_path(("tasks",), message, expected=expected, involved=involved, severity=Severity.WARNING)
-
-
 def check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Warn of options that only the bundled runtime has, if they are turned on for another distribution."""
-    involved = (("distribution",),)
+    """Refuse options that only the bundled runtime has, if they are turned on for another distribution."""
+
+    def refuse(key: str, reason: str, expected: str = "no such key, or the bundled runtime") -> None:
+        message = f"`{key}` has no effect: {reason}"
+        reader.refuse_at_path(tuple(key.split(".")), message, involved=(("distribution",),), expected=expected)
+
+    if parse_duration_seconds(cluster.volume_retention or "") and not cluster.can(Capability.TRASH):
+        refuse("volume_retention", "only the bundled agent has a trash, others delete volumes immediately")
+    if cluster.tasks.has_limits and not cluster.can(Capability.TASK_LIMITS):
+        expected = "the flags isolation and container_logger in mesos.agent.flags instead"
+        refuse("tasks", "only the bundled agent has these settings", expected)
     if cluster.mesos.quick_detection and not cluster.can(Capability.QUICK_DETECTION):
-        message = "`mesos.quick_detection` has no effect: only the bundled master has it"
-        reader.report_at_path(("mesos", "quick_detection"), message, involved=involved, severity=Severity.WARNING)
+        refuse("mesos.quick_detection", "only the bundled master has it")
     if cluster.docker.live_restore and not cluster.can(Capability.DOCKER_RESTART):
-        message = "`docker.live_restore` has no effect: only the bundled agent's tasks survive a restart of Docker"
-        reader.report_at_path(("docker", "live_restore"), message, involved=involved, severity=Severity.WARNING)
+        refuse("docker.live_restore", "only the bundled agent's tasks survive a restart of Docker")
 
 
 def check_container_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> None:

@@ -48,10 +48,10 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
-        "disk-headroom",
-        meaning="The agent's flag `gc_disk_headroom` is above 1. Every disk would count as short of space, so the "
-        "agent would delete the logs of all ended tasks.",
-        advice="Write a fraction, such as 0.1 for 10 %.",
+        "invalid-setting",
+        meaning="A value in the inventory would be ignored, lose data or open access. Commands that apply no settings, "
+        "such as `status`, `backup` and `rollback`, still work with it.",
+        advice="Correct or delete the line. `mesosctl validate` lists all such lines.",
     ),
     declare(
         IdKind.CAUSE,

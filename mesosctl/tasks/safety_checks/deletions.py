@@ -1,11 +1,10 @@
-"""Refuses two settings that would delete data at once, and that are probably not what the operator means."""
+"""Refuses a default that would delete metrics at once, which is probably not what the operator means."""
 
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
-from mesosctl.settings.flag_values import HEADROOM, exceeds_whole_disk
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 
@@ -23,20 +22,4 @@ def check_metrics_retention(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
                 f"older than {default} days would be deleted",
                 f"write `retention: {days}` under `monitoring` to keep them, or `retention: {default}` to delete them",
                 may_be_accepted=True,
-            )
-
-
-def check_disk_headroom(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to give an agent a `gc_disk_headroom` above 1. An agent that has the value already keeps it."""
-    for host in cluster.with_role(Role.AGENT):
-        value = cluster.agent(host).flags.get(HEADROOM, "")
-        if host.name not in facts or not exceeds_whole_disk(value):
-            continue
-        present = facts[host.name].mesos.agent
-        if not present or present.flags.get(HEADROOM) != value:
-            yield Problem(
-                "disk-headroom",
-                (host.name,),
-                f"`{HEADROOM}: {value}` is more than the whole disk, so the logs of all ended tasks would be deleted",
-                "write a fraction, such as 0.1 for 10 %",
             )

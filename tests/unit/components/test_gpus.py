@@ -29,7 +29,7 @@ def set_features(features):
 
 
 def load(folder, settings):
-    return read_bytes((HOSTS + settings).encode(), folder / "inventory.yaml", state_dir=folder, warns_of_omissions=True)
+    return read_bytes((HOSTS + settings).encode(), folder / "inventory.yaml", state_dir=folder, is_strict=True)
 
 
 class Site:

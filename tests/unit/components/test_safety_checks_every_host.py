@@ -11,7 +11,6 @@ from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Mesos, MesosAgent, MesosMaster, Role
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
-from mesosctl.tasks.safety_checks import deletions
 
 NEW = make_typical_facts("debian")
 ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT})
@@ -57,8 +56,3 @@ def test_a_host_that_has_the_new_registry_path_does_not_excuse_one_that_lacks_it
     former = replace(BUSY, mesos=replace(BUSY.mesos, master=replace(BUSY.mesos.master, zk_path="/former")))
     refusals = safety_checks.find_refusals(CLUSTER, {"h1": install(FIRST), "h2": former})
     assert [refusal.hosts for refusal in refusals if refusal.id == "mesos-registry"] == [("h2",)]
-
-
-def test_a_headroom_above_the_whole_disk_is_refused_although_an_agent_is_down():
-    cluster = replace(CLUSTER, mesos=Mesos(agent=MesosAgent(flags={"gc_disk_headroom": "10"})))
-    assert [refusal.hosts for refusal in deletions.check_disk_headroom(cluster, {"h2": BUSY})] == [("h2",)]

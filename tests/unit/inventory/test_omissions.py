@@ -18,7 +18,7 @@ def test_a_proxy_for_http_alone_is_noticed(tmp_path, proxy, lines):
     path = tmp_path / "inventory.yaml"
     path.write_text(f"name: shop\nsecure: false\nmasters: [192.0.2.1]\nagents: [192.0.2.2]\nproxy: {proxy}\n")
 
-    loaded = read(path, warns_of_omissions=True)
+    loaded = read(path, is_strict=True)
 
     assert not loaded.errors
     assert [warning.line for warning in loaded.warnings if "https addresses" in warning.message] == lines

@@ -163,6 +163,8 @@ def test_explicit_settings_that_a_distribution_lacks_are_reported() -> None:
     assert [problem.message for problem in read_bytes(text.encode(), Path("inventory.yaml")).problems] == [
         "`tasks` has no effect: only the bundled agent has these settings",
     ]
+    turned_off = text.replace("1MB}", "0B, enforce_mem: false}\nvolume_retention: 0secs")
+    assert not read_bytes(turned_off.encode(), Path("inventory.yaml")).problems
 
 
 def test_the_defaults_set_no_second_principal_for_marathon() -> None:

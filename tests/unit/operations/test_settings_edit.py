@@ -9,10 +9,10 @@ import msgspec
 import pytest
 
 from mesosctl.ansible import gate as ansible
-from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.inspection.proxy import proxy_processes
-from mesosctl.operations import proxy_gate
+from mesosctl.operations import gate, proxy_gate
 from mesosctl.operations.setup import remaining_overrides
+from mesosctl.operations.upgrade.steps import rollback_steps
 from mesosctl.resources.program import APPLIED_SETTINGS, Lock, Mode, compile_program
 from mesosctl.tasks import safety_checks
 from tests.helpers.toolkit.fake_services import AGENT, MISTAKES, FakeServices
@@ -219,12 +219,26 @@ def test_a_lost_retention_is_refused_unless_it_is_meant(cluster, days, retention
     assert ("write `retention: 90`" in said) == (code == 4)
 
 
-@pytest.mark.parametrize(("value", "present", "code"), [("10", "0.1", 4), ("10", "10", 2), ("1", "0.1", 2)])
-def test_a_headroom_above_one_is_given_to_no_further_agent(cluster, value, present, code):
-    cluster.set("hosts.a1.flags.gc_disk_headroom", value)
-    change_facts(cluster, "a1", "mesos", agent=ServiceConfiguration(flags={"gc_disk_headroom": present}))
-    assert ("more than the whole disk" in cluster.bootstrap(command=["validate"])) == (value == "10")
-    assert ("[disk-headroom]" in cluster.bootstrap(command=["plan"], expect=code)) == (code == 4)
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [
+        ("hosts.a1.flags.gc_disk_headroom", "10"),
+        ("mesos.master.flags.firewall_rules", "{}"),
+        ("mesos.agent.flags.isolation", "linux/seccomp"),
+        ("mesos.agent.flags.executor_environment_variables", '{"SHARD": 1}'),
+        ("docker.settings", {"log-opts": {"splunk-token": "env:TOKEN"}}),
+        ("proxy", {"http": PROXY, "https": PROXY, "username": "alice", "password": "$PASSWORD"}),
+    ],
+)
+def test_a_value_that_would_be_ignored_is_refused_only_where_it_is_applied(cluster, key, value):
+    cluster.set(key, value)
+    assert ": error: " in cluster.bootstrap(command=["validate"], expect=3)
+    assert "[invalid-setting]" in cluster.bootstrap(expect=4)
+    assert ": warning: " in cluster.bootstrap(command=["start-cluster", "--dry-run"])
+
+
+def test_a_rollback_is_not_held_up_by_the_inventory():
+    assert "inventory" not in [check.name for check in gate.select_checks(rollback_steps({}, {}), revert=False)]
 
 
 @pytest.mark.parametrize(
