@@ -12,7 +12,7 @@ from mesosctl.inventory.edit import refusing_unsafe_edits
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import ProxyUrl
 from mesosctl.model.proxy import PROXY
-from mesosctl.settings.proxy_syntax import LOCAL_HOSTS, classify_no_proxy_entry
+from mesosctl.settings.proxy_syntax import LOCAL_HOSTS, parse_no_proxy_entry
 from mesosctl.settings.reader import KeyPath
 
 _SECTION = ("proxy",)
@@ -64,7 +64,7 @@ def with_exceptions(path: Path, entries: Sequence[str]) -> bytes:
         if not isinstance(document.value(key), dict):
             return _append_items(document, key, entries).data
 
-        for name, entry in map(classify_no_proxy_entry, entries):
+        for name, entry in filter(None, map(parse_no_proxy_entry, entries)):
             # A list of hosts replaces the default one.
             defaults = LOCAL_HOSTS if name == "hosts" and not document.node((*key, name)) else ()
             document = _append_items(document, (*key, name), [*defaults, entry])

@@ -18,16 +18,19 @@ _EXAMPLE_ADDRESS = "http://proxy.example.com:8080/"
 
 @frozen(kw_only=True)
 class NoProxy:
-    """The section `proxy.no_proxy`: the addresses that are reached without the proxy."""
+    """The section `proxy.no_proxy`: the addresses that are reached without the proxy.
+
+    A host or a domain may have a port. `tasks/common/no_proxy.py` says what the entries mean, so ask that module.
+    """
 
     hosts: tuple[str, ...] = setting(
         proxy_syntax.LOCAL_HOSTS,
-        ListOf(form.ADDRESS, example="localhost, 127.0.0.1"),
+        ListOf(proxy_syntax.NO_PROXY_HOST, example="localhost, 127.0.0.1"),
         "Host names and addresses that are reached without the proxy. Each must match exactly.",
     )
     domains: tuple[str, ...] = setting(
         (),
-        ListOf(form.DOMAIN, example="corp.example.com"),
+        ListOf(proxy_syntax.NO_PROXY_DOMAIN, example="corp.example.com"),
         "Domains that are reached without the proxy, including all names below them.",
         example="[corp.example.com]",
         common=True,
@@ -35,7 +38,7 @@ class NoProxy:
     """The domains are stored without a leading dot."""
     cidrs: tuple[str, ...] = setting(
         (),
-        ListOf(form.NETWORK, example="10.0.0.0/8"),
+        ListOf(proxy_syntax.NO_PROXY_NETWORK, example="10.0.0.0/8"),
         "Networks that are reached without the proxy, in CIDR notation.",
         example="[10.0.0.0/8]",
         common=True,

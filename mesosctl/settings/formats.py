@@ -93,12 +93,11 @@ def _is_absent_or_valid_port(digits: str | None) -> bool:
     return not digits or 1 <= int(digits) <= 65535
 
 
-def parse_domain(text: str) -> str:
-    """Parse a domain, and return it without a leading `.` or `*.`."""
-    bare = text.removeprefix("*").removeprefix(".")
-    if not re.fullmatch(_HOSTNAME, bare):
-        raise Wrong
-    return _check_hostname(bare)
+def parse_server(text: str) -> str:
+    """Parse the name or address of a server outside the cluster. Its name may have underscores and a final dot."""
+    if re.fullmatch(r"[\w-]+(\.[\w-]+)*\.?", text, re.ASCII) and re.search("[^0-9.]", text):
+        return _check_hostname(text.removesuffix("."))
+    return parse_ip_address(text.removeprefix("[").removesuffix("]"))
 
 
 def parse_host_network(text: str) -> str:
@@ -264,7 +263,7 @@ class ProxyAddressKind(ScalarKind):
         host_and_port = re.fullmatch(r"(\[[^\]]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", server)
         if not host_and_port:
             raise Wrong
-        host, port = parse_address(host_and_port[1]), host_and_port[2]
+        host, port = parse_server(host_and_port[1]), host_and_port[2]
 
         if scheme is None and not port:
             raise Wrong
@@ -500,7 +499,6 @@ IP_ADDRESS = Text("an IP address", parse=parse_ip_address)
 HOST_NAME = Text("a host name: letters, digits, `-` and `.`", _HOSTNAME, _check_hostname)
 CLUSTER_NAME = Text("a name of letters, digits, `.`, `_` and `-`, 63 at most", r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 WEB_HOST = Text("a host name, with its port unless that is 80 or 443", parse=parse_web_host)
-DOMAIN = Text("a domain such as corp.example.com", parse=parse_domain)
 NETWORK = Text("a network such as 10.0.0.0/8", parse=parse_network)
 HOST_NETWORK = Text("an IPv4 network of /12 to /24, such as 198.19.240.0/20", parse=parse_host_network)
 DIRECTORY = Text("an absolute path", r"/.*", parse_directory)

@@ -6,17 +6,22 @@ domains and networks. This module converts both into the separate keys that `mes
 """
 
 import re
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
+lazy import ipaddress
 
 from mesosctl.settings import formats as form
 from mesosctl.settings import nodes
+from mesosctl.settings.kinds import Text, Wrong
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.references import read_literal_secret
 from mesosctl.settings.values import Secret
+from mesosctl.support.text import bracket_ipv6
+lazy from mesosctl.support.addresses import is_address
 
 LOCAL_HOSTS = ("localhost", "127.0.0.1")
-"""The names under which a host reaches itself. Requests to these names never go through the proxy."""
+"""The default of `no_proxy.hosts`."""
 
 _SEPARATE_CREDENTIALS_ADVICE = (
     "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"
@@ -36,6 +41,7 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
     lists = {key: nodes.Sequence(node.mark) for key in ("hosts", "domains", "cidrs")}
     lists["hosts"].items += [nodes.Scalar(node.mark, node.mark, name, plain=False) for name in LOCAL_HOSTS]
 
+    seen = {("hosts", name) for name in LOCAL_HOSTS}
     items = node.items if isinstance(node, nodes.Sequence) else [node]
     for item in items:
         if not isinstance(item, nodes.Scalar):
@@ -43,25 +49,91 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
             lists["hosts"].items.append(item)
             continue
         for word in nodes.split_words(item, separators=",;|"):
-            key, text = classify_no_proxy_entry(word.text)
-            if text not in LOCAL_HOSTS:
+            key, text = parse_no_proxy_entry(word.text) or ("hosts", word.text)
+            # A shell's list often has a domain twice, with and without the leading dot. That deserves no warning.
+            if (key, text) not in seen:
+                seen.add((key, text))
                 lists[key].items.append(replace(word, text=text))
     return _create_mapping(node.mark, {**lists})
 
 
-def classify_no_proxy_entry(text: str) -> tuple[str, str]:
-    """Return the key (`hosts`, `domains` or `cidrs`) for one entry of no_proxy, and the entry's value for that key."""
-    # A wildcard such as 10.1.* becomes the network 10.1.0.0/16.
-    if wildcard := re.fullmatch(r"((?:[0-9]+\.){1,3})\*(?:\.\*)*", text):
-        octets = wildcard[1].removesuffix(".").split(".")
-        network = ".".join(octets + ["0"] * (4 - len(octets)))
-        return "cidrs", f"{network}/{8 * len(octets)}"
-    if "/" in text:
-        return "cidrs", text
+def parse_no_proxy_entry(text: str) -> tuple[str, str] | None:
+    """Return the key (`hosts`, `domains` or `cidrs`) for one entry of a shell's no_proxy, and its value for that key.
+
+    Return None if the entry is no name, domain, address or network.
+    """
+    if url := re.fullmatch(r"https?://([^/]+)/?", text):
+        text = url[1]
+    elif text == "<local>":  # from Windows
+        text = "localhost"
 
     # Most tools let a name in no_proxy match its subdomains too, so a name with a dot counts as a domain.
-    is_domain = "." in text and re.search("[A-Za-z]", text) and ":" not in text
-    return ("domains" if is_domain else "hosts"), text
+    candidates = {"cidrs": _parse_network, "domains": _parse_domain, "hosts": _parse_host}
+    if "." not in split_port(text)[0].removesuffix("."):
+        del candidates["domains"]
+
+    for key, parse in candidates.items():
+        with suppress(Wrong):
+            return key, parse(text)
+    return None
+
+
+def split_port(entry: str) -> tuple[str, int | None]:
+    """Split `NAME`, `NAME:PORT` or `[ADDRESS]:PORT` into the name or address, and the port."""
+    if match := re.fullmatch(r"(?:\[(.+)\]|([^:]+)):([0-9]{1,5})", entry):
+        return match[1] or match[2], int(match[3])
+    return entry, None
+
+
+def _parse_host(text: str) -> str:
+    """Parse a name or an address, which may have a port."""
+    name, port = split_port(text)
+    try:
+        name = form.parse_server(name)
+    except Wrong:
+        if text == "*":
+            raise Wrong("`*` would turn the proxy off; to do that, run `mesosctl proxy unset`") from None
+        raise Wrong(f"`{text}` is not a host name or IP address") from None
+
+    if port is None:
+        return name
+    if not 1 <= port <= 65535:
+        raise Wrong(f"the port of `{text}` is out of range")
+    return f"{bracket_ipv6(name)}:{port}"
+
+
+def _parse_domain(text: str) -> str:
+    """Parse a domain, which may have a port. Return it without a leading `.` or `*.`."""
+    with suppress(Wrong):
+        domain = _parse_host(text.removeprefix("*").removeprefix("."))
+        if not is_address(split_port(domain)[0]):
+            return domain
+    raise Wrong(f"`{text}` is not a domain")
+
+
+def _parse_network(text: str) -> str:
+    """Parse a network. `10.1.0.5/16`, `10.1/16`, `10.1.*` and `10.1.` all become 10.1.0.0/16."""
+    network = text
+    if short := re.fullmatch(r"([0-9]+(?:\.[0-9]+){0,2})(?:\.|(?:\.\*)+|/([0-9]+))", text):
+        octets = short[1].split(".")
+        network = ".".join(octets + ["0"] * (4 - len(octets))) + f"/{short[2] or 8 * len(octets)}"
+
+    with suppress(ValueError):
+        if "/" in network:
+            return str(ipaddress.ip_network(network, strict=False))
+    raise Wrong(f"`{text}` is not a network")
+
+
+def _parse_listed_network(text: str) -> str:
+    """Parse an item of `cidrs`, where a single address is a network too."""
+    return form.parse_network(text) if is_address(text) else _parse_network(text)
+
+
+NO_PROXY_HOST = Text(
+    "a name or an address, or in the short form also .corp.example.com or 10.0.0.0/8", parse=_parse_host
+)
+NO_PROXY_DOMAIN = Text("a domain such as corp.example.com", parse=_parse_domain)
+NO_PROXY_NETWORK = Text("a network such as 10.0.0.0/8", parse=_parse_listed_network)
 
 
 def _create_mapping(mark: nodes.Mark, values: dict[str, nodes.Node]) -> nodes.Mapping:

@@ -131,6 +131,37 @@ def test_no_proxy_domains_lose_their_dots() -> None:
     assert made.proxy.no_proxy.hosts == ("::1",)
 
 
+@pytest.mark.parametrize(
+    ("entry", "key", "value"),
+    [
+        ("my_registry", "hosts", "my_registry"),
+        ("registry.:5000", "hosts", "registry:5000"),
+        ("192.0.2.7:8081", "hosts", "192.0.2.7:8081"),
+        ("[2001:db8:0::1]", "hosts", "2001:db8::1"),
+        ("[2001:db8::1]:443", "hosts", "[2001:db8::1]:443"),
+        ("registry.corp.test:5000", "domains", "registry.corp.test:5000"),
+        ("corp.test.,.corp.test,*.corp.test", "domains", "corp.test"),
+        ("https://git.corp.test/", "domains", "git.corp.test"),
+        (".svc", "domains", "svc"),
+        ("10.0.0.1/8", "cidrs", "10.0.0.0/8"),
+        ("192.168.1.", "cidrs", "192.168.1.0/24"),
+        ("10.1.*.*", "cidrs", "10.1.0.0/16"),
+        ("169.254/16", "cidrs", "169.254.0.0/16"),
+        ("fd00::1/8", "cidrs", "fd00::/8"),
+    ],
+)
+def test_no_proxy_accepts_the_entries_of_a_working_shell(entry: str, key: str, value: str) -> None:
+    result = loaded(f"{ONE}proxy: http://web_proxy.corp.test:3128\nno_proxy: 'localhost,<local>,{entry}'\n")
+    assert not result.problems
+    assert getattr(result.cluster.proxy.no_proxy, key)[-1] == value
+
+
+@pytest.mark.parametrize("entry", ["web*.corp.test", "$no_proxy", "10.0.0.0/33", "a.test:70000", "10.1", "*"])
+def test_an_unusable_entry_of_no_proxy_is_quoted(entry: str) -> None:
+    [problem] = loaded(f"{ONE}no_proxy: 'localhost,{entry}'\n").problems
+    assert f"`{entry}`" in problem.message
+
+
 def test_credentials_within_a_proxy_address() -> None:
     result = loaded(ONE + "proxy: {http: 'http://al%69ce:p%40s%2Fs@[::1]:3128/', https: 'HTTPS://proxy:8080'}\n")
     assert result.cluster is not None
