@@ -5,6 +5,7 @@ require_relative "vagrant/box"
 require_relative "vagrant/docker_network"
 require_relative "vagrant/failure"
 require_relative "vagrant/host_key"
+require_relative "vagrant/login_key"
 require_relative "vagrant/machines"
 require_relative "vagrant/names"
 require_relative "vagrant/provision"
@@ -18,12 +19,14 @@ box = ENV["MESOSCTL_VAGRANT_BOX"].then { |value| value unless value == "" }
 memory = Integer(ENV.fetch("MESOSCTL_VAGRANT_MEMORY", "1024")) # megabytes
 cpus = Integer(ENV.fetch("MESOSCTL_VAGRANT_CPUS", "1"))
 provision = ENV["MESOSCTL_VAGRANT_PROVISION"] == "1"
+key = LoginKey.ensure(Vagrant.user_data_path)
 
 Names.reserve(machines.map(&:name))
 
 Vagrant.configure("2") do |config|
   config.vm.box_check_update = false
-  config.ssh.insert_key = false # or the inventory could not name the key
+  config.ssh.insert_key = false
+  config.ssh.private_key_path = [key, File.join(Vagrant.user_data_path, "insecure_private_key")]
   config.vm.synced_folder ".", "/vagrant", disabled: true
 
   machines.each do |host|
@@ -50,6 +53,8 @@ Vagrant.configure("2") do |config|
 
       machine.vm.provider "docker" do |docker|
         docker.image = Box.image(release)
+        # Root in such a machine can take over this one, so its sshd never sees the well-known key.
+        docker.cmd = ["sh", "-c", "#{LoginKey.install_command(key, host.user)} && exec /usr/local/sbin/lab-init"]
         docker.has_ssh = true
         docker.volumes = ["/var/lib/docker"]
         docker.stop_timeout = 30
@@ -73,6 +78,10 @@ Vagrant.configure("2") do |config|
       machine.trigger.before :up do |trigger|
         trigger.name = "Docker's network"
         trigger.ruby { |_, vm| DockerNetwork.make(host.address) if vm.provider_name == :docker }
+      end
+      machine.trigger.after :up do |trigger|
+        trigger.name = "SSH login key"
+        trigger.ruby { |_, vm| vm.communicate.execute(LoginKey.install_command(key, host.user)) }
       end
       machine.trigger.after :up do |trigger|
         trigger.name = "SSH host key"

@@ -11,5 +11,5 @@ proxy: http://192.168.56.11:3128/
 ssh:
   user: vagrant
   sudo: true
-  # The key that every box accepts, and that everybody has: for machines that only this one reaches.
-  key: "${VAGRANT_HOME:-~/.vagrant.d}/insecure_private_key"
+  # Vagrant generates this key, and puts it on the machines.
+  key: "${VAGRANT_HOME:-~/.vagrant.d}/mesosctl_key"

@@ -4,6 +4,8 @@ require "date"
 require "ipaddr"
 require "yaml"
 
+require_relative "login_key"
+
 module Machines
   Machine = Struct.new(:name, :address, :user) do
     # A host that is named after its IP address needs another name for itself: its first label alone would be a number.
@@ -25,13 +27,13 @@ module Machines
     return File.expand_path(shared) if for_vagrant?(shared)
 
     # Machines with the addresses of a real cluster would hide its hosts, and replace their keys in mesosctl's state.
-    warn "Using #{File.basename(default)}, because #{shared} in MESOSCTL_INVENTORY does not log in with Vagrant's key.\n" \
+    warn "Using #{File.basename(default)}, because #{shared} in MESOSCTL_INVENTORY does not log in with #{LoginKey::NAME}.\n" \
          "To make its hosts all the same, set MESOSCTL_VAGRANT_INVENTORY; see docs/local.md#run-a-cluster-with-vagrant."
     default
   end
 
   def self.for_vagrant?(file)
-    parse(file).dig("ssh", "key").to_s.include?("insecure_private_key")
+    parse(file).dig("ssh", "key").to_s.end_with?("/#{LoginKey::NAME}")
   end
 
   # Takes what mesosctl takes: anchors and merge keys, and values that YAML takes for dates.

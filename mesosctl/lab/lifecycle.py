@@ -167,6 +167,7 @@ def _create_lab(
     state = lab_state(name)
     state.remove()
     public_key = state.ensure_public_key()
+    password = state.generate_password()
     network = _create_network(docker, name)
     first_address = network.network_address + FIRST_ADDRESS
     hosts = [
@@ -180,6 +181,7 @@ def _create_lab(
     ]
     labels = {LABEL: name, f"{LABEL}.image": kind, f"{LABEL}.release": str(release)}
     run_on_hosts(hosts, lambda host: _start_host_container(docker, name, host, labels, tag, public_key))
+    run_on_hosts(hosts, lambda host: _set_passwords(docker, host, password))
 
     progress("waiting for ssh")
     run_on_hosts(hosts, lambda host: wait_for_ssh(docker, host))
@@ -232,6 +234,11 @@ def _start_host_container(
         f"--env=LAB_RESOLV_CONF={read_usable_resolv_conf()}",
         tag,
     )
+
+
+def _set_passwords(docker: DockerEngine, host: LabHost, password: str) -> None:
+    """Set the password of the sudo users. It must be secret, because root on a lab host can take over this machine."""
+    docker.run("exec", "--interactive", host.container, "chpasswd", stdin=f"ops:{password}\nopw:{password}\n".encode())
 
 
 def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:

@@ -1,11 +1,12 @@
 """The files and locks of labs, which are groups of throw-away hosts that run as containers on this machine.
 
-Each lab has a folder that only root can read, with the lab's SSH key, its hosts' public keys and its inventory. The
-list of a lab's hosts is not stored in a file. That list comes from the labels of the Docker containers, which are
-correct even after a crash.
+Each lab has a folder that only root can read, with the lab's SSH key and password, its hosts' public keys and its
+inventory. The list of a lab's hosts is not stored in a file. That list comes from the labels of the Docker containers,
+which are correct even after a crash.
 """
 
 import fcntl
+import secrets
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -43,6 +44,11 @@ class LabState:
         return self.directory / "key"
 
     @property
+    def password(self) -> Path:
+        """The file with the password of `ops` and `opw`."""
+        return self.directory / "password"
+
+    @property
     def known_hosts(self) -> Path:
         return self.directory / "known_hosts"
 
@@ -67,6 +73,11 @@ class LabState:
             self.write(self.key, new_key.decode())
         private = load_ssh_private_key(self.key.read_bytes(), password=None)
         return private.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
+
+    def generate_password(self) -> str:
+        password = secrets.token_hex(16)
+        self.write(self.password, password)
+        return password
 
     def remove(self) -> None:
         with suppress(OSError):

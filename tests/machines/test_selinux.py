@@ -5,6 +5,7 @@ The tests build on each other: each leaves its mode to the next.
 
 import json
 import os
+import secrets
 import subprocess
 import sys
 from pathlib import Path
@@ -110,7 +111,8 @@ def test_files_written_while_enforcing_get_their_labels(site: Site) -> None:
 def test_a_key_is_accepted_where_its_folder_was_made_under_enforcement(site: Site) -> None:
     site.sh("h1", "test ! -e /home/ops/.ssh")
     before = site.inventory.read_text()
-    environment = {**os.environ, "OPS": "ops-lab"}
+    environment = {**os.environ, "OPS": secrets.token_hex(16)}
+    site.sh("h1", f"echo ops:{environment['OPS']} | chpasswd")
     try:
         site.edit(lambda document: document["ssh"].update(user="ops", sudo=True, password="env:OPS"))
         site.edit(lambda document: document["ssh"].pop("key"))

@@ -51,8 +51,8 @@ def lab() -> None:
     Labs need root and a Docker engine on this machine. If no engine is running, mesosctl starts one, and stops it when
     you remove the last lab.
 
-    The lab's SSH key logs in to three accounts on each host: root, ops and opw. The user ops has the password ops-lab,
-    and can use sudo without it. The user opw has the password opw-lab, and needs it for sudo.
+    The lab's SSH key logs in to three accounts on each host: root, ops and opw. The user ops can use sudo without a
+    password. The user opw needs the lab's password, which is in the file `password` next to the key.
 
     \b
     Examples:
@@ -155,10 +155,7 @@ def _parse_from_option(image: str, *, baked: bool) -> labs.UserImage:
 
 
 def _show_new_lab(inventory: Path | None, new_lab: labs.Lab) -> None:
-    """Print the new lab's inventory, or the inventory's path if it was written to a file.
-
-    Then warn that the inventory has no passwords.
-    """
+    """Print the new lab's inventory, or the inventory's path if it was written to a file."""
     if inventory:
         names = ", ".join(host.name for host in new_lab.hosts)
         echo(f"up: {names}; the inventory is {inventory}")

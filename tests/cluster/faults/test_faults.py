@@ -110,7 +110,7 @@ def test_every_fault_is_named_and_the_others_finish(
         assert "not-the-password" not in screen
 
     five.lab.start("h3")
-    monkeypatch.setenv("OPW_PASSWORD", "opw-lab")
+    monkeypatch.setenv("OPW_PASSWORD", five.lab.state.password.read_text())
     five.inventory.write_text(correct_inventory)
     five.edit(lambda document: document["hosts"]["h5"].update(ssh=login))
     five.report("bootstrap", "--yes")

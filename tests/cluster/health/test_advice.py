@@ -124,11 +124,11 @@ def test_a_rejected_login_names_the_user(new):
 
 
 def test_sudo_gets_its_password(new, monkeypatch):
-    monkeypatch.setenv("RIGHT", "opw-lab")
+    monkeypatch.setenv("RIGHT", new.lab.state.password.read_text())
     monkeypatch.setenv("FOR_SUDO", "mistyped")
     set_on_h2(new, ssh={"user": "opw", "sudo": True, "password": "env:RIGHT", "sudo_password": "env:FOR_SUDO"})
     assert "ssh.sudo_password" in failure(new, "sudo-password", *LOG_IN)
-    monkeypatch.setenv("FOR_SUDO", "opw-lab")
+    monkeypatch.setenv("FOR_SUDO", new.lab.state.password.read_text())
     new.mesosctl(*LOG_IN)
 
 

@@ -78,6 +78,7 @@ def test_the_chain(desk: Desk) -> None:
     requests = desk.run("mesosctl", "exec", "--limit", "master", "journalctl --unit=vagrant-proxy")
     assert "/nginx_" in requests, "the agent fetched the package without the proxy"
 
+    assert "insecure" not in desk.run("mesosctl", "exec", "cat ~vagrant/.ssh/authorized_keys")
     keys = desk.known_keys()
     assert set(keys) == {f"{NETWORK}.11", f"{NETWORK}.21"}
 

@@ -50,7 +50,7 @@ class Site:
         [address] = (machine.address for machine in self.hosts if machine.name == host)
         options = [f"-oUserKnownHostsFile={self.desk.known_hosts}", "-oBatchMode=yes", "-oIdentitiesOnly=yes"]
         options += ["-oConnectTimeout=60", "-oServerAliveInterval=60"]
-        login = ["-i", str(self.desk.home / ".vagrant.d/insecure_private_key"), f"vagrant@{address}"]
+        login = ["-i", str(self.desk.home / ".vagrant.d/mesosctl_key"), f"vagrant@{address}"]
         words = ["ssh", "-F", "none", *options, *login, shlex.join(["sudo", *command])]
         return subprocess.run(words, capture_output=True, stdin=subprocess.DEVNULL)
 

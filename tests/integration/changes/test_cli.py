@@ -190,7 +190,7 @@ class TestKeys:
 
     def test_the_first_contact_may_be_a_password(self, site: Site) -> None:
         site.edit(lambda document: document.update(ssh={"user": "ops", "sudo": True, "password": "file:password"}))
-        (site.folder / "password").write_text("ops-lab\n")
+        (site.folder / "password").write_text(site.lab.state.password.read_text())
         (site.folder / "password").chmod(0o600)
         site.mesosctl("keys", "push")
         site.edit(lambda document: document["ssh"].pop("password"))

@@ -98,7 +98,7 @@ def test_ssh_verifies_the_host(three: Lab) -> None:
 def test_users(three: Lab) -> None:
     assert ssh(three, "h1", "sudo -n id -un", user="ops").stdout == "root\n"
     assert "password is required" in ssh(three, "h1", "sudo -n id -un", user="opw").stderr
-    assert ssh(three, "h1", "echo opw-lab | sudo -S id -un", user="opw").stdout == "root\n"
+    assert ssh(three, "h1", f"echo {three.state.password.read_text()} | sudo -S id -un", user="opw").stdout == "root\n"
     assert ssh(three, "h1", "echo wrong | sudo -S id -un", user="opw").returncode != 0
 
 
@@ -107,8 +107,8 @@ def test_password_logins(three: Lab, user: str) -> None:
     transport = paramiko.Transport((three.host("h1").address, 22))
     transport.start_client(timeout=10)
     with pytest.raises(paramiko.AuthenticationException):
-        transport.auth_password(user, "wrong")
-    transport.auth_password(user, f"{user}-lab")
+        transport.auth_password(user, f"{user}-lab")
+    transport.auth_password(user, three.state.password.read_text())
     transport.close()
 
 

@@ -51,9 +51,9 @@ def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_pa
         return load_inventory(ROOT / "inventory.vagrant.yaml").hosts[0].ssh.key
 
     monkeypatch.setenv("VAGRANT_HOME", str(tmp_path))
-    assert key() == tmp_path / "insecure_private_key"
+    assert key() == tmp_path / "mesosctl_key"
     monkeypatch.delenv("VAGRANT_HOME")
-    assert key() == Path.home() / ".vagrant.d/insecure_private_key"
+    assert key() == Path.home() / ".vagrant.d/mesosctl_key"
 
 
 @pytest.mark.needs("ruby")
@@ -102,7 +102,7 @@ def test_the_hosts_of_a_real_cluster_become_machines_only_on_request(tmp_path: P
     real.write_text("masters: [192.0.2.1]\nagents: [192.0.2.2]\n")
     left_alone = chosen_inventory(tmp_path, MESOSCTL_INVENTORY=str(real))
     assert left_alone.stdout == str(ROOT / "inventory.vagrant.yaml")
-    assert "does not log in with Vagrant's key" in left_alone.stderr
+    assert "does not log in with mesosctl_key" in left_alone.stderr
 
     requested = chosen_inventory(tmp_path, MESOSCTL_INVENTORY="other.yaml", MESOSCTL_VAGRANT_INVENTORY=str(real))
     assert (requested.stdout, requested.stderr) == (str(real), "")
