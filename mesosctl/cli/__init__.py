@@ -25,9 +25,9 @@ import click
 from mesosctl import __version__
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 lazy from mesosctl.cli import keyboard
-lazy from mesosctl.cli.empty_values import check_empty_values
 lazy from mesosctl.cli.envelope import print_error_document
 lazy from mesosctl.cli.expiry_warning import warn_of_expiry
+lazy from mesosctl.cli.given_values import check_given_values
 lazy from mesosctl.cli.interrupts import repeat_lost_interrupts, treat_as_interrupt
 lazy from mesosctl.cli.screen import wrap_message
 lazy from mesosctl.cli.ssh_config_warning import print_ssh_config_warnings
@@ -190,7 +190,7 @@ class LazyGroup(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command that `args` begins with.
 
-        Fail with a hint if the command is unknown, cannot run on this operating system, or has an empty target.
+        Fail with a hint if the command is unknown, cannot run on this operating system, or has a bad value.
         """
         # `start cluster` is valid if the inventory has that name.
         names_file = len(args) > 1 and os.path.isfile(args[1])
@@ -209,7 +209,7 @@ class LazyGroup(click.Group):
 
         name, command, arguments = super().resolve_command(ctx, args)
         if command and not ctx.resilient_parsing:
-            check_empty_values(ctx, command, arguments)
+            check_given_values(ctx, command, arguments)
         return name, command, arguments
 
     def invoke(self, ctx: click.Context) -> object:

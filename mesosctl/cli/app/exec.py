@@ -13,11 +13,12 @@ from mesosctl.cli.app.terminal import attach, has_terminal
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce_cluster, connection_options, id_argument
 from mesosctl.cli.screen import echo, show_would_change
+from mesosctl.cli.user_command import WithUserCommand
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.support.text import printable
 
 
-class _ExecCommand(click.Command):
+class _ExecCommand(WithUserCommand):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Treat `-it`, which users know from docker and kubectl, as `-t`.
 

@@ -39,6 +39,7 @@ from mesosctl.cli.output.run_log import log_line
 from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
 from mesosctl.cli.screen import Fields, echo, render, show_would_change
 from mesosctl.cli.session import Session
+from mesosctl.cli.user_command import WithUserCommand
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import logs as log
 from mesosctl.inspection.logs import LogLine
@@ -51,7 +52,7 @@ _HOST_LIST_WIDTH = 60
 _TIMESTAMP_WIDTH = len("2025-01-31 18:00:00.000 ")
 
 
-class _HostCommand(click.Command):
+class _HostCommand(WithUserCommand):
     """Points to `app exec` if a word stands before `--`, as the name of a pod does for kubectl."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -84,6 +85,8 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
 
     The command runs on the hosts in parallel, with empty standard input. A single argument is run by the shell, so it
     can contain pipes. Several arguments are run as they are. Hosts with the same output are shown together.
+
+    The options of `exec` go before the command. If the command has one of them too, such as -l, put -- before it.
 
     Exits with 0 if the command succeeded on all hosts. The audit log records who ran it.
 

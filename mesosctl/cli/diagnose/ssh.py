@@ -12,12 +12,14 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import complete_host, inventory_only_option
+from mesosctl.cli.user_command import WithUserCommand
 from mesosctl.errors import UsageError
 lazy from mesosctl.ansible.inventory import AnsibleInventory
 lazy from mesosctl.inventory import load
 
 
 @click.command(
+    cls=WithUserCommand,
     short_help="Log in to a host of the cluster, or run a command there.",
     context_settings={"ignore_unknown_options": True},
 )

@@ -21,6 +21,7 @@ from mesosctl import lab as labs
 from mesosctl.cli.common import dry_run_option, output_option
 from mesosctl.cli.output.progress_line import ProgressLine
 from mesosctl.cli.screen import echo, render, show_would_change
+from mesosctl.cli.user_command import WithUserCommand
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.lab.state import Progress
 from mesosctl.support.text import plural
@@ -196,7 +197,7 @@ def _show_labs(existing: Sequence[labs.Lab]) -> None:
         echo("{:<12} {:<5} {:<15} {:<6} {:<{width}} {}".format(*row, width=release_width))
 
 
-@lab.command(context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
+@lab.command(cls=WithUserCommand, context_settings={"ignore_unknown_options": True})
 @name_option
 @click.argument("host", metavar="[USER@]HOST")
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)

@@ -247,7 +247,7 @@ def test_an_unknown_release(capsys: pytest.CaptureFixture[str]) -> None:
     [
         (["--from", "ubuntu:24.04", "--release", "bookworm"], "--from and --release"),
         (["--from", "ubuntu:24.04", "--baked"], "leave out --baked"),
-        (["--from", ""], "not the name of a Docker image"),
+        (["--from", ""], "--from is empty"),
         (["--from=--all-tags"], "not the name of a Docker image"),
         (["--from", "ubuntu 24.04", "--dry-run"], "not the name of a Docker image"),
     ],
