@@ -158,12 +158,7 @@ class KillView(AppsView[KillPlan]):
 @click.argument("changes", metavar="FILE|KEY=VALUE...", nargs=-1, required=True)
 @click.option("--replace", is_flag=True, help="Reset fields that the file omits to their defaults.")
 @var_option
-@click.option(
-    "--rollback/--no-rollback",
-    default=False,
-    show_default=True,
-    help="Return to the previous version if the new instances fail.",
-)
+@rollback_option
 @accept_mistake_option
 @force_option
 @release_options
@@ -192,12 +187,12 @@ def update(
 
     Fields that FILE omits keep their values, unless you pass --replace.
 
-    If the new instances fail, the change stays in place, unless you pass --rollback.
+    If the new instances fail, the change is rolled back, as with `app apply`.
 
     \b
     Examples:
       mesosctl app update web instances=3 cpus=0.5
-      mesosctl app update web container.docker.image=web:2 --rollback
+      mesosctl app update web container.docker.image=web:2
       mesosctl app update web healthChecks.0.path=/up
       mesosctl app update web env.MODE=fast env.OLD-
     """

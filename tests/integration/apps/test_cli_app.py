@@ -174,11 +174,11 @@ def test_a_failing_app(cli: Cli) -> None:
     cli.marathon.until(lambda: "so far" in cli("logs", "failing", code=None))
 
 
-def test_update_rolls_back_on_request_and_wait_never_does(cli: Cli) -> None:
+def test_update_rolls_back_and_wait_never_does(cli: Cli) -> None:
     cli("run", "-", given=sleeper("worker", backoffSeconds=0))
     (task,) = cli.get("/v2/apps/worker/tasks")["tasks"]
     crash = ("update", "worker", "cmd=exit 3", "--stable", "60")
-    assert "/worker is rolled back: 1 of 1 running" in cli(*crash, "--rollback", code=ExitCode.FAILED)
+    assert "/worker is rolled back: 1 of 1 running" in cli(*crash, code=ExitCode.FAILED)
 
     assert "--rollback has no effect" in cli(*crash, "--no-wait", "--rollback")
     (deployment,) = cli.get("/v2/deployments")
@@ -242,7 +242,7 @@ def test_a_rollback_warns_if_the_restored_version_has_crashed(cli: Cli) -> None:
     marker = cli.folder / "has-crashed"
     crashes_once = f"mkdir {marker} && exit 7; sleep 1000"
     cli("run", "-", "--stable", "1", given=sleeper("shaky", cmd=crashes_once, backoffSeconds=0))
-    told = cli("update", "shaky", "cmd=exit 3", "--stable", "60", "--rollback", code=ExitCode.FAILED)
+    told = cli("update", "shaky", "cmd=exit 3", "--stable", "60", code=ExitCode.FAILED)
     assert "exit status 7" in told.partition("warning: that version has failed too")[2]
 
 
