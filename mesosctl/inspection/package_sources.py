@@ -23,6 +23,7 @@ from mesosctl.tasks.docker.repository import find_engine_origin
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.packages.balancers import ACME_CLIENT
 from mesosctl.tasks.packages.extra import list_repository_packages
+from mesosctl.tasks.proxy.ca import SYSTEM_BUNDLES
 from mesosctl.tasks.proxy.tools import package_managers
 from mesosctl.templates.filters import sh
 
@@ -57,6 +58,7 @@ def build_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str
         "added_source": f"{cluster.docker.repository}/" if needs_docker_repository else "",
         "manager_proxy": "; ".join(exports),
         "proxy_ca": "".join(cluster.proxy.authorities),
+        "system_bundles": SYSTEM_BUNDLES,
         "apt_name": package_managers.APT_CONF.rpartition("/")[2],
         "apt_conf": package_managers.render_apt_conf(cluster, facts.proxy_files.apt_hosts),
         "dnf_conf": package_managers.render_dnf_conf(cluster),

@@ -8,6 +8,7 @@
 #   added_source     the address of a source that bootstrap will add
 #   manager_proxy    shell code that exports the proxy's variables
 #   proxy_ca         the certificates of a proxy that intercepts TLS
+#   system_bundles   the files that may have the system's CAs
 #   apt_name, apt_conf, dnf_conf   our file in apt.conf.d, its text, and our lines in dnf.conf
 #   replaces_proxy   1: bootstrap will disable the host's older proxy settings
 
@@ -207,7 +208,7 @@ try_sources() {
 	trusted=
 	if [ -n "$proxy_ca" ]; then
 		trusted=$folder/trusted.pem
-		{ cat /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; printf %s "$proxy_ca"; } >"$trusted" 2>/dev/null
+		{ cat $system_bundles; printf %s "$proxy_ca"; } >"$trusted" 2>/dev/null
 		chmod 644 "$trusted"
 	fi
 	if [ "$manager" = apt ]; then configure_apt; else configure_dnf; fi

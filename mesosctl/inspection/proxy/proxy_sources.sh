@@ -7,6 +7,7 @@
 #   apt_conf, dnf_conf    the new settings
 #   new_no_proxy          the new value of no_proxy
 #   proxy_ca              certificates to trust besides the system's, or nothing
+#   system_bundles        the files that may have the system's CAs
 #   idle_seconds          how long a server may be silent
 #   source_seconds        how long one download may take
 
@@ -93,7 +94,8 @@ use_new_settings() {
 	settings_file=$scratch/new.conf
 
 	[ -z "$proxy_ca" ] || {
-		cat /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt "$_own_ca"
+		# shellcheck disable=SC2086 # several files
+		cat $system_bundles "$_own_ca"
 		printf '\n%s\n' "$proxy_ca"
 	} >"$scratch/trusted.pem" 2>/dev/null
 }

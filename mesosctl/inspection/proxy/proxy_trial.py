@@ -28,6 +28,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.proxy_url import format_login, make_urls, password, with_login
 from mesosctl.tasks.proxy.advice import list_proxied_mirrors
+from mesosctl.tasks.proxy.ca import SYSTEM_BUNDLES
 from mesosctl.tasks.proxy.tools.package_managers import APT_CONF, DNF_CONF
 from mesosctl.templates import render
 
@@ -129,6 +130,7 @@ def build_program(proxy: Proxy, destinations: Destinations) -> str:
         "download_seconds": str(DOWNLOAD_SECONDS),
         "request_seconds": str(REQUEST_SECONDS),
         "test_name": TEST_HOST_NAME,
+        "system_bundles": SYSTEM_BUNDLES,
         "ca": "\n".join([*proxy.authorities, "" if speaks_tls else destinations.registry_ca]).strip(),
     }
     text = build_source_functions(proxy, destinations.no_proxy) if destinations.package_sources else ""
@@ -152,6 +154,7 @@ def build_source_functions(proxy: Proxy, exceptions: str) -> str:
         "dnf_conf": render(DNF_CONF["dnf"], address=dnf_proxy, username=proxy.username or "", password=password(proxy)),
         "new_no_proxy": exceptions,
         "proxy_ca": "\n".join(proxy.authorities),
+        "system_bundles": SYSTEM_BUNDLES,
         "idle_seconds": str(REQUEST_SECONDS),
         "source_seconds": str(SOURCE_SECONDS),
     }

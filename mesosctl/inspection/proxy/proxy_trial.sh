@@ -8,6 +8,7 @@
 # These variables are set before this script:
 #   download_seconds, request_seconds   how long a download and a request may take
 #   ca                                  certificates to trust besides the system's, or nothing
+#   system_bundles                      the files that may have the system's CAs
 #   registry                            the address of a Docker registry's API, or nothing
 #   declared_routes                     the proxy's URLs, without credentials
 #   packages                            1 to test the package sources, with the functions of proxy_sources.sh
@@ -195,5 +196,6 @@ fi
 # The clients read certificates only from files.
 trusted=
 if [ -n "$ca" ] && trusted=$(mktemp); then
-	{ cat /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; printf '%s\n' "$ca"; } >"$trusted" 2>/dev/null
+	# shellcheck disable=SC2086 # several files
+	{ cat $system_bundles; printf '%s\n' "$ca"; } >"$trusted" 2>/dev/null
 fi

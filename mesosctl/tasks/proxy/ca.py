@@ -16,6 +16,12 @@ from mesosctl.resources.program import read_compact_script
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.monitoring import alertmanager
 
+SYSTEM_BUNDLES = (
+    "/etc/ssl/certs/ca-certificates.crt /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem "
+    "/etc/pki/tls/certs/ca-bundle.crt"
+)
+"""The files in which a system may keep all its trusted CAs, as shell words. A host has only some of them."""
+
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the shell commands that put the inventory's `proxy.ca` into a host's trust store.

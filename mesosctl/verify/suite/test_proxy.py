@@ -22,6 +22,7 @@ from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model import Host as Node
 from mesosctl.model.user_account import UserAccount
 from mesosctl.support.text import bracket_ipv6
+from mesosctl.tasks.proxy.ca import SYSTEM_BUNDLES
 from mesosctl.verify.accounts import look_up_account, read_as_owner
 from mesosctl.verify.checks import When, check
 
@@ -390,7 +391,7 @@ def test_sudo_keeps_proxy(host: Host) -> None:
 @check(when=lambda cluster: bool(cluster.proxy.ca))
 def test_proxy_ca(host: Host, cluster: Cluster) -> None:
     """The system trusts the certificate authority of the proxy"""
-    store = host.run("cat /etc/pki/tls/certs/ca-bundle.crt || cat /etc/ssl/certs/ca-certificates.crt").stdout
+    store = host.run(f"cat {SYSTEM_BUNDLES}").stdout
     # Compare without whitespace, because the lines of a certificate may be wrapped differently.
     store_text = "".join(store.split())
     missing = sum("".join(pem.split()) not in store_text for pem in cluster.proxy.authorities)
