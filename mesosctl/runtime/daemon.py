@@ -21,7 +21,7 @@ from typing import Any, Generic, NoReturn, TypeVar
 import msgspec
 
 from mesosctl.runtime.flags.base import FlagError, Flags, format_usage, load
-from mesosctl.runtime.url_credentials import without_url_credentials
+from mesosctl.shared.url_credentials import without_url_credentials
 
 F = TypeVar("F", bound=Flags)
 

@@ -22,7 +22,7 @@ import msgspec
 import yaml
 
 from mesosctl.clients.specs import definition_of, is_pod
-from mesosctl.settings.mask import HIDDEN
+from mesosctl.shared.hidden_values import ValueKind, mask_sensitive_fields, mask_value
 from mesosctl.shared.marathon_model import (
     App,
     ModelError,
@@ -52,8 +52,8 @@ _KNOWN_FIELDS = frozenset(name for struct in _MODEL_STRUCTS for name in struct._
 """The names of all fields that the model knows in an app, including nested fields and the older forms."""
 _FREE_FORM_FIELDS = ("env", "labels", "options", "secrets")
 """The fields whose keys the user chooses freely. An unknown key in such a field is not a field of a newer Marathon."""
-_SECRET_NAME = re.compile(r"passw|passphrase|secret|token|credential|(?<![a-z])(pass|pwd|(api)?key)(?![a-z])", re.I)
-_URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^\s/]+(?=@)")
+_SECRET_LABEL = re.compile(r"passw|secret|token|credential|(?<![a-z])(pass|pwd|auth|(api)?key)(?![a-z])", re.I)
+"""Every user of the cluster can read labels, so they are hidden only if their name suggests a secret."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,39 +80,43 @@ def diff_update(app: Json, definition: Json, *, replaces_definition: bool) -> li
 
 
 def make_masked_diff(id: str, before: Any, after: Any) -> list[str]:
-    """Return the lines of a unified diff of two definitions in YAML, with anything that looks like a secret hidden."""
-    before, after = mask_secrets(before, before), mask_secrets(after, before)
+    """Return the lines of a unified diff of two definitions in YAML, with secrets masked."""
+    before, after = mask_secrets(before), mask_secrets(after, before)
     lines = difflib.unified_diff(
         _to_yaml_lines(before), _to_yaml_lines(after), f"{id} as it is", "as it would be", lineterm=""
     )
     return list(lines)
 
 
-def mask_secrets(value: Any, before: Any, name: str = "") -> Any:
-    """Return a copy of a definition, or of a part of a definition, with anything that looks like a secret hidden.
+def mask_secrets(definition: Any, before: Any = None) -> Any:
+    """Return a copy of a definition for text output, which ends up in the logs of CI jobs.
 
-    Secrets are hidden because diffs end up in the logs of CI jobs. A string is hidden if its key, `name`, suggests a
-    secret. A password in a URL is hidden too.
-
-    `before` is the same part of the old definition. A hidden value is marked "(changed)" if it differs from the old
-    value, so that the diff still shows the change.
+    The values of variables, of Docker's parameters and of credentials in URLs are hidden. A hidden value is marked
+    "(changed)" if it differs in `before`, the old definition.
     """
-    if isinstance(value, dict):
-        earlier = before if isinstance(before, dict) else {}
-        return {key: mask_secrets(item, earlier.get(key), key) for key, item in value.items()}
-    if isinstance(value, list):
-        items = before if isinstance(before, list) else []
-        return [mask_secrets(item, items[number] if number < len(items) else None) for number, item in enumerate(value)]
-    if not isinstance(value, str):
-        return value
+    return _mark_changes(_hide_values(definition), definition, before)
 
-    # "key" and "secret" are ordinary field names in Marathon's definitions, so their values are not hidden.
-    is_secret = name not in ("key", "secret") and _SECRET_NAME.search(name)
-    shown = HIDDEN if is_secret else _URL_PASSWORD.sub(rf"\1{HIDDEN}", value)
 
-    is_masked = shown != value
-    has_changed = before is not None and before != value
-    return f"{shown} (changed)" if is_masked and has_changed else shown
+def _hide_values(value: Any) -> Any:
+    if isinstance(value, list | tuple):
+        return list(map(_hide_values, value))
+    if not isinstance(value, dict):
+        return mask_value(ValueKind.TEXT, value) if isinstance(value, str) else value
+
+    shown = {name: _hide_values(item) for name, item in value.items()}
+    if isinstance(labels := shown.get("labels"), dict):
+        labels |= {name: mask_value(ValueKind.PASSWORD, labels[name]) for name in filter(_SECRET_LABEL.search, labels)}
+    return shown | mask_sensitive_fields(shown)
+
+
+def _mark_changes(shown: Any, value: Any, before: Any) -> Any:
+    """Return `shown`, the masked copy of `value`, with a mark on each hidden text that was different `before`."""
+    if isinstance(shown, dict) and isinstance(before, dict):
+        return {name: _mark_changes(item, value[name], before.get(name)) for name, item in shown.items()}
+    if isinstance(shown, list) and isinstance(before, list | tuple):
+        return [*map(_mark_changes, shown, value, before, strict=False), *shown[len(before) :]]
+    is_hidden = isinstance(shown, str) and shown != value
+    return f"{shown} (changed)" if is_hidden and before not in (None, value) else shown
 
 
 def format_old_and_new(before: object, after: object) -> tuple[str, str]:

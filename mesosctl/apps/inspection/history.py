@@ -165,7 +165,7 @@ class VersionHistory:
             if earlier:
                 before = _strip_generated_fields(self.fetch_definition(earlier))
                 after = _strip_generated_fields(self.fetch_definition(name))
-                changed_fields = list(_diff_leaves("", mask_secrets(before, before), mask_secrets(after, before)))
+                changed_fields = list(_diff_leaves("", mask_secrets(before), mask_secrets(after, before)))
                 if not changed_fields:
                     change = "restarted"
                 elif _is_same_except_instances(before, after):

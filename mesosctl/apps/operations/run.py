@@ -209,10 +209,7 @@ def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], defin
         else:
             prefix = f"{member.id} " if definition.is_group else ""
             for difference in list_differences(member.body, changes[member.id].before):
-                # `difference.now` is the stored value, and `difference.wanted` is the value in the definition.
-                # `mask_secrets(value, old)` hides the secrets in `value`, and marks a secret as "(changed)" if it
-                # differs from the secret in `old`.
-                masked_now = mask_secrets(difference.now, difference.now)
-                masked_desired = mask_secrets(difference.wanted, difference.now)
-                now, desired = format_old_and_new(masked_now, masked_desired)
-                yield f"{prefix}{difference.field}: {now} → {desired}"
+                name = difference.field
+                stored, requested = {name: difference.now}, {name: difference.wanted}
+                now, desired = format_old_and_new(mask_secrets(stored)[name], mask_secrets(requested, stored)[name])
+                yield f"{prefix}{name}: {now} → {desired}"

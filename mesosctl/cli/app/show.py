@@ -12,6 +12,7 @@ import click
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.deployments import describe_setback
 from mesosctl.apps.inspection.details import AppDetails, fetch_details, fetch_stored_version, list_version_names
+from mesosctl.apps.inspection.diff import mask_secrets
 from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.output.app_access import format_access, format_access_warnings, format_log_excerpt
@@ -48,7 +49,7 @@ def show(id: str, version: str | None, output: str, connection: ClusterConnectio
     """Show an app's URLs, instances, problems and definition.
 
     Each instance of the app or pod is listed with its addresses. If something is wrong, or an instance is waiting to
-    start, the command shows the reason.
+    start, the command shows the reason. The values of variables appear only with --output json or yaml.
 
     \b
     Examples:
@@ -71,7 +72,7 @@ def show(id: str, version: str | None, output: str, connection: ClusterConnectio
         render(
             fetch_stored_version(connection, id, version),
             output,
-            text=lambda stored: echo(format_yaml(stored.definition).rstrip(), escape=True),
+            text=lambda stored: echo(format_yaml(mask_secrets(stored.definition)).rstrip(), escape=True),
             document=lambda stored: {stored.kind: stored.definition},
         )
 
@@ -101,7 +102,7 @@ def _show_details(app: AppDetails) -> None:
 
     echo()
     non_empty_fields = {name: value for name, value in app.definition.items() if value not in ({}, [], None)}
-    echo(format_yaml(non_empty_fields).rstrip(), escape=True)
+    echo(format_yaml(mask_secrets(non_empty_fields)).rstrip(), escape=True)
 
 
 def _show_deployments_and_problems(app: AppDetails) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+from mesosctl.apps.inspection.diff import mask_secrets
 from mesosctl.apps.inspection.job_runs import ListedRun, describe_trouble, find_last_result, merge_runs
 from mesosctl.apps.operations.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
 from mesosctl.apps.operations.job_stop import JobStopPlan
@@ -167,7 +168,7 @@ def show_job(job: JobStatus) -> None:
     definition = extract_definition(job)
     definition["run"] = _drop_empty_fields(definition["run"])
     echo()
-    echo(format_yaml(_drop_empty_fields(definition)).rstrip(), escape=True)
+    echo(format_yaml(mask_secrets(_drop_empty_fields(definition))).rstrip(), escape=True)
 
 
 def show_history(job: JobStatus) -> None:

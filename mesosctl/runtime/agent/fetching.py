@@ -39,8 +39,8 @@ from mesosctl.runtime.process.spawn import SpawnRequest
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.secret_values import without_login
-from mesosctl.runtime.url_credentials import without_url_credentials
 from mesosctl.shared.trees import delete_tree
+from mesosctl.shared.url_credentials import without_url_credentials
 
 log = logging.getLogger(__name__)
 

@@ -24,7 +24,7 @@ from mesosctl.runtime.fetcher.progress_file import ProgressWriter
 from mesosctl.runtime.fetcher.tree import SandboxTree
 from mesosctl.runtime.process.user import become_user
 from mesosctl.runtime.secret_values import without_login
-from mesosctl.runtime.url_credentials import without_url_credentials
+from mesosctl.shared.url_credentials import without_url_credentials
 
 _MODULES_TO_PRELOAD = ("bz2", "encodings.ascii", "encodings.cp437", "encodings.idna", "ftplib", "mimetypes")
 """Modules that the standard library imports only on demand.

@@ -24,7 +24,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mesosctl.runtime.flags.kinds import COUNT, DURATION, IGNORED_SWITCH, PATH, SWITCH, TEXT, FlagKind
-from mesosctl.runtime.url_credentials import HIDDEN
+from mesosctl.shared.url_credentials import HIDDEN
 
 T = TypeVar("T")
 

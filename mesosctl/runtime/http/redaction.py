@@ -17,11 +17,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.hidden_values import ValueKind, mask_value
 from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.protocol.basics import Credential, Parameter, Secret
 from mesosctl.runtime.protocol.containers import Environment
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
+from mesosctl.shared.hidden_values import ValueKind, mask_value
 
 T = TypeVar("T")
 

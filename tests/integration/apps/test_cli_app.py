@@ -56,7 +56,7 @@ def test_the_life_of_an_app(cli: Cli) -> None:
     assert "/instances: must be at least 0" in cli("update", "life", "instances=-1", "-n", code=ExitCode.FAILED)
     changes = ("instances=2", "env.A.B=1", "labels.tier-", "taskKillGracePeriodSeconds-")
     lines = cli("update", "life", *changes, "-n", code=ExitCode.CHANGES_PENDING)
-    expected = {"-instances: 3", "+instances: 2", "-labels:", "+  A.B: '1'", "-taskKillGracePeriodSeconds: 5"}
+    expected = {"-instances: 3", "+instances: 2", "-labels:", "+  A.B: '****'", "-taskKillGracePeriodSeconds: 5"}
     assert expected <= set(lines.splitlines())
     assert cli.get("/v2/apps/life")["app"]["instances"] == 3
     cli("update", "life", *changes, "--quiet")

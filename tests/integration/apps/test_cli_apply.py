@@ -229,7 +229,8 @@ def test_the_life_of_a_pod(cli: Cli) -> None:
     assert cli("list", "-l", "tier in (batch)").splitlines()[1].split()[:3] == ["/jobs", "running", "1/1"]
     assert " main | hello\n" in cli("logs", "jobs")
     cli("update", "jobs", "env.MODE=1")
-    assert "MODE: '1'" in cli("show", "jobs")
+    assert "MODE: '****'" in cli("show", "jobs")
+    assert "MODE: '1'" in cli("show", "jobs", "-o", "yaml")
     assert "2 of 2 running" in cli("scale", "jobs", "2")
     before = instances()
     cli("restart", "jobs")

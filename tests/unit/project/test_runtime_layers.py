@@ -28,7 +28,6 @@ LAYERS = (
         "stored_data",
         "timings",
         "tls_revocation",
-        "url_credentials",
         "version",
     },
     {
@@ -38,7 +37,6 @@ LAYERS = (
         "authorization",
         "container_info",
         "docker_down",
-        "hidden_values",
         "imports",
         "log_index",
         "download_progress",

@@ -51,7 +51,7 @@ def get_quotable_command(spec: Spec) -> str:
     several lines.
     """
     cmd = str(spec.get("cmd") or "").strip()
-    may_have_secret = mask_secrets(cmd, None) != cmd or _SECRET_WORDS.search(cmd)
+    may_have_secret = mask_secrets(cmd) != cmd or _SECRET_WORDS.search(cmd)
     return "" if may_have_secret or "\n" in cmd else cmd
 
 

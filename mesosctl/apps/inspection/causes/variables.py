@@ -31,8 +31,8 @@ def _suggest_export(spec: Spec, name: str, value: str, referenced: str) -> Cause
     advice = f"If that is why the task fails, remove {name} from `env`, and set it at the start of `cmd`:"
 
     cmd = get_quotable_command(spec)
-    corrected = f'export {name}="{value}"; {cmd}'
-    has_special_characters = re.search(r'["`\\]|\$\(', value)
-    if cmd and not has_special_characters and get_quotable_command({"cmd": corrected}):
+    # Any value other than a variable followed by a path may contain a password.
+    if cmd and re.fullmatch(r"\$\{?\w+\}?(/[\w./-]*)?", value):
+        corrected = f'export {name}="{value}"; {cmd}'
         return Cause(problem=problem, advice=advice, lines=tuple(format_yaml_lines({"cmd": corrected})))
     return Cause(problem=problem, advice=advice, lines=(f'cmd: export {name}="VALUE"; COMMAND',))

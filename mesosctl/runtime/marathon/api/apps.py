@@ -32,7 +32,6 @@ from mesosctl.runtime.marathon.api.paths import make_routes_below
 from mesosctl.runtime.marathon.api.selectors import parse_selector
 from mesosctl.runtime.marathon.api.views import COUNTS, DEPLOYMENTS, LAST_FAILURE, TASKS, parse_embeds, render_app
 from mesosctl.runtime.marathon.core.structs import Deployment
-from mesosctl.runtime.url_credentials import without_url_credentials
 from mesosctl.shared.marathon_model import (
     App,
     InvalidJson,
@@ -43,6 +42,7 @@ from mesosctl.shared.marathon_model import (
     find_group,
 )
 from mesosctl.shared.marathon_model.edits import Edit, Presence, read_id
+from mesosctl.shared.url_credentials import without_url_credentials
 
 PATH = "/v2/apps"
 _ALL = "*"

@@ -17,9 +17,9 @@ import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from mesosctl.runtime.hidden_values import ValueKind, mask_value
 from mesosctl.runtime.http.answers import body_response
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
+from mesosctl.shared.hidden_values import ValueKind, mask_sensitive_fields, mask_value
 from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model.job import job_path
 
@@ -91,33 +91,4 @@ def _redact_value(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
         is_own = login.kind == "deploy" and login.covers(owner)
 
     redacted = {name: _redact_value(item, login, is_own=is_own) for name, item in value.items()}
-    return redacted if is_own else redacted | _mask_sensitive_fields(redacted)
-
-
-def _mask_sensitive_fields(json_object: dict[str, Any]) -> dict[str, Any]:
-    """Return masked replacements for the object's environment variables, parameters and password, if it has any."""
-    hidden: dict[str, Any] = {}
-    for name in ("env", "environment"):
-        if isinstance(variables := json_object.get(name), dict):
-            hidden[name] = {key: _mask_unless_reference(ValueKind.VARIABLE, value) for key, value in variables.items()}
-
-    if isinstance(parameters := json_object.get("parameters"), list):
-        hidden["parameters"] = [
-            parameter | {"value": mask_value(ValueKind.PARAMETER, str(parameter["value"]))}
-            if isinstance(parameter, dict) and "value" in parameter
-            else parameter
-            for parameter in parameters
-        ]
-
-    # These are the credentials for an image registry.
-    if "principal" in json_object and "secret" in json_object:
-        hidden["secret"] = _mask_unless_reference(ValueKind.PASSWORD, json_object["secret"])
-    return hidden
-
-
-def _mask_unless_reference(kind: ValueKind, value: object) -> object:
-    """Return a string masked, and any other value unchanged.
-
-    A value such as `{"secret": "db"}` only refers to a secret by its name, and reveals nothing.
-    """
-    return mask_value(kind, value) if isinstance(value, str) else value
+    return redacted if is_own else redacted | mask_sensitive_fields(redacted)

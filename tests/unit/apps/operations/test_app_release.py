@@ -15,7 +15,7 @@ from mesosctl.apps.definitions.files import Definition
 from mesosctl.apps.definitions.folders import list_files
 from mesosctl.apps.inspection.access import AppAccess
 from mesosctl.apps.inspection.connection import ClusterConnection, MarathonSelection
-from mesosctl.apps.inspection.diff import diff_update, format_old_and_new
+from mesosctl.apps.inspection.diff import diff_update, format_old_and_new, mask_secrets
 from mesosctl.apps.inspection.history import VersionHistory, list_lifted_restrictions
 from mesosctl.apps.inspection.judgement import FailureDetector, ReleaseFailed
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes_to_file
@@ -399,13 +399,28 @@ def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
             logs.open_file("/web", listed.task, "stdout").seek(5)
 
 
-def test_diffs_say_that_a_secret_changes_and_do_not_show_it() -> None:
+def test_diffs_say_which_variable_changes_and_show_no_value() -> None:
     def with_secrets(value: str) -> Json:
-        return shown(env={"DB_PASSWORD": value, "URL": f"db://me:{value}@h", "MONKEY": value[:3]})
+        env = {"PGPASS": value, "SAME": "canary"}
+        return shown(env=env, fetch=[{"uri": f"https://h/a?Signature={value}"}], labels={"TOKEN": value, "tier": "web"})
 
     lines = diff_update(with_secrets("old-canary"), with_secrets("new-canary"), replaces_definition=True)
     assert "canary" not in "".join(lines)
-    assert {"+  DB_PASSWORD: '******** (changed)'", "+  MONKEY: new"} <= set(lines)
+    assert [line for line in lines[2:] if line.startswith("+")] == [
+        "+  PGPASS: '**** (changed)'",
+        "+  uri: https://h/a?**** (changed)",
+        "+  TOKEN: '**** (changed)'",
+    ]
+
+
+def test_pods_and_jobs_are_masked_too_but_not_references_to_secrets() -> None:
+    def define(value: str) -> list[Json]:
+        variables = {"A": value, "B": {"secret": "db"}}
+        job = {"run": {"env": variables, "docker": {"image": "a", "parameters": [{"key": "env", "value": value}]}}}
+        return [job, {"environment": variables, "containers": [{"environment": variables}], "labels": {"a": "b"}}]
+
+    assert mask_secrets(define("canary")) == define("****")
+    assert mask_secrets(define("canary"), define("old")) == define("**** (changed)")
 
 
 @pytest.mark.parametrize(
