@@ -8,6 +8,7 @@ apply whichever frontend a request comes through. The frontends pass on what the
 
     txn.internal  set if the client is in one of the internal networks
     txn.scheme    the scheme that the client used, http or https
+    txn.plain     set if it is certain that the client has not used TLS, not even to a proxy in front
     txn.host      the requested host name; not set at service ports
     txn.probe     set if the request is a probe, which the controller sends to test the proxy
 """
@@ -66,6 +67,7 @@ _PARENT_SEGMENT = r"(/|%2f|\x5c|%5c)([.]|%2e){2}(/|%2f|\x5c|%5c|;|$)"
 _CAME_BY_HOST_NAME = "{ var(txn.host) -m found }"
 _IS_INTERNAL = "{ var(txn.internal) -m found }"
 _IS_PROBE = "{ var(txn.probe) -m found }"
+_IS_PLAIN = "{ var(txn.plain) -m found }"
 _OVER_HTTPS = "{ var(txn.scheme) -m str https }"
 
 
@@ -277,7 +279,7 @@ def _render_http_logging(settings: IngressSettings) -> Iterator[str]:
 
 
 def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
-    """Yield the rules that set `src` and `txn.scheme` to the address and scheme of the real client.
+    """Yield the rules that set `src`, `txn.scheme` and `txn.plain` for the real client.
 
     The client is the nearest sender that is not a trusted proxy. For a request from a trusted proxy, the client's
     address and scheme come from the X-Forwarded-For and X-Forwarded-Proto headers.
@@ -301,6 +303,12 @@ def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
     if policy.trusted_proxies:
         yield "  acl has_scheme req.hdr(x-forwarded-proto,-1) -m str -i http https"
         yield "  http-request set-var(txn.scheme) req.hdr(x-forwarded-proto,-1),lower if proxied has_scheme"
+
+    # A redirect would loop behind a proxy that has ended TLS. So here, every sender's claim of HTTPS is believed, which
+    # can harm only that sender. A trusted proxy that names no scheme may have ended TLS too.
+    yield "  acl claims_tls req.hdr(x-forwarded-proto) -m str -i https"
+    is_silent_proxy = " || proxied !has_scheme" if policy.trusted_proxies else ""
+    yield f"  http-request set-var(txn.plain) bool(true) unless {{ ssl_fc }} || claims_tls{is_silent_proxy}"
 
 
 def _render_forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
@@ -434,10 +442,13 @@ def _render_server_options(route: IngressRoute) -> str:
 def _render_request_rules(settings: IngressSettings, route: IngressRoute, name: str) -> Iterator[str]:
     """Yield a route's rules for requests: redirect to HTTPS, password, refusal of `..`, and removal of a prefix."""
     is_strict = settings.policy.strict_paths
-    if route.redirects and route.hosts:
-        port = "" if settings.https_port == 443 else f":{settings.https_port}"
-        target = f"https://%[var(txn.host)]{port}%[pathq]"
-        yield f"  http-request redirect location {target} code 301 if {_CAME_BY_HOST_NAME} !{_OVER_HTTPS}"
+    port = "" if settings.https_port == 443 else f":{settings.https_port}"
+    redirect = f"http-request redirect location https://%[var(txn.host)]{port}%[pathq]"
+    if route.hosts and route.redirects:
+        yield f"  {redirect} code 301 if {_CAME_BY_HOST_NAME} !{_OVER_HTTPS}"
+    elif route.hosts and route.auth and not route.allows_plain_auth and settings.has_https:
+        # The app has not asked for this redirect, and 301 would turn its clients' POST into a GET.
+        yield f"  {redirect} code 308 if {_CAME_BY_HOST_NAME} {_IS_PLAIN}"
 
     if route.auth:
         yield f"  http-request auth realm '{route.auth.partition(':')[0]}' unless {{ http_auth({name}) }}"

@@ -62,7 +62,7 @@ def get_access_settings(route: IngressRoute) -> dict[str, object]:
         "VHOST": bool(route.hosts),
         "PATH": (frozenset(route.paths), route.ignores_case),
         "HTTP_BACKEND_PROXYPASS_PATH": route.strip_prefix,
-        "REDIRECT_TO_HTTPS": route.redirects,
+        "REDIRECT_TO_HTTPS": (route.redirects, route.allows_plain_auth),
         "USE_HSTS": route.hsts,
         "MODE": route.mode,
         "BACKEND_PROTOCOL": route.protocol,

@@ -143,6 +143,8 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
     balance: Literal["roundrobin", "leastconn", "source", "first", "random"] = "roundrobin"
     sticky: bool = False
     auth: BasicAuth | None = None
+    allows_plain_auth: bool = False
+    """Whether the labels turn off the redirect to HTTPS that a password implies."""
     networks: Annotated[tuple[Cidr, ...], Meta(max_length=50)] = ()
     strip_prefix: UrlPath | None = None
     location_prefix: UrlPath | None = None
@@ -456,6 +458,7 @@ def _parse_route_fields(app: App, index: int, labels: dict[str, str], problems: 
     if _needs_http(fields) and fields.get("mode") == "tcp":
         reason = "must be http for host names, paths, passwords and HTTP/2"
         problems.append(LabelProblem(LabelFault.BAD_VALUE, labels["MODE"], reason, index))
+    fields["allows_plain_auth"] = "auth" in fields and fields.get("redirects") is False
     # As in HAProxy's own syntax, `-i` before the paths makes them case-insensitive.
     if "PATH" in labels:
         fields["ignores_case"] = app.labels[labels["PATH"]].strip().startswith("-i ")

@@ -96,6 +96,7 @@ def add_restrictions(route: IngressRoute, successors: Sequence[IngressRoute]) ->
             groups=new.groups if is_narrower else route.groups,
             networks=new.networks or route.networks,
             auth=new.auth or route.auth,
+            allows_plain_auth=(new if new.auth else route).allows_plain_auth,
             # HAProxy would ignore a password in the mode tcp.
             mode="http" if new.auth else route.mode,
         )

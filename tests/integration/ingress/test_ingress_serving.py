@@ -24,6 +24,7 @@ import pytest
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.ingress.exporter import SLOW_SECONDS
 from mesosctl.runtime.ingress.listeners import list_ports_of
+from mesosctl.shared.client_tls import create_unverified_context
 from mesosctl.shared.marathon_model import App
 from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
 from tests.helpers.ports import free_port
@@ -166,8 +167,11 @@ class Ingress:
     def connect(self, port=None, source=OUTSIDE):
         return http.client.HTTPConnection("127.0.0.1", port or self.http_port, timeout=60, source_address=(source, 0))
 
-    def ask(self, host, path="/", headers=None, *, method="GET", port=None, source=OUTSIDE):
-        with closing(self.connect(port, source)) as connection:
+    def ask(self, host, path="/", headers=None, *, method="GET", port=None, source=OUTSIDE, tls=False):
+        with closing(self.connect(self.https_port if tls else port, source)) as connection:
+            if tls:
+                connection.connect()
+                connection.sock = create_unverified_context().wrap_socket(connection.sock)
             connection.request(method, path, headers={"Host": host, **(headers or {})})
             answer = connection.getresponse()
             return Answer(answer.status, answer.headers, answer.read())
@@ -363,9 +367,9 @@ def test_an_app_of_a_deployment_group_keeps_its_protection(ingress):
     ingress.deploy("/c/tool-blue", [], VHOST="open-tool.example.com", **group)
     ingress.sync()
     for name in ("admin.example.com", "admin2.example.com"):
-        assert ingress.ask(name, headers=PASSWORD).status == 403
-        assert ingress.ask(name, source=INTERNAL).status == 401
-        assert ingress.ask(name, headers=PASSWORD, source=INTERNAL).status == 200
+        assert ingress.ask(name, headers=PASSWORD, tls=True).status == 403
+        assert ingress.ask(name, source=INTERNAL, tls=True).status == 401
+        assert ingress.ask(name, headers=PASSWORD, source=INTERNAL, tls=True).status == 200
     assert (ingress.ask("tool.example.com").status, ingress.ask("tool.example.com", source=INTERNAL).status) == (
         403,
         200,
@@ -454,6 +458,35 @@ def test_only_trusted_proxies_are_believed(ingress):
             connection.request("HEAD", "/", headers={"Host": "inner.example.com", "X-Forwarded-For": chain})
             with connection.getresponse() as answer:
                 assert answer.status == status, chain
+
+
+def test_a_password_is_asked_for_only_over_tls_and_no_redirect_loops(ingress):
+    ingress.configure(policy=EDITION_1 | {"trusted_proxies": [f"{BALANCER}/32"]})
+    tasks = ingress.tasks()
+    ingress.deploy("/staff", tasks, VHOST="staff.example.com", AUTH=AUTH)
+    ingress.deploy("/lax", tasks, VHOST="lax.example.com", AUTH=AUTH, REDIRECT_TO_HTTPS="false")
+    ingress.sync()
+
+    answer = ingress.ask("staff.example.com", "/a?b", PASSWORD)
+    assert (answer.status, answer.headers["Location"]) == (308, f"https://staff.example.com:{ingress.https_port}/a?b")
+    assert ingress.ask("staff.example.com", tls=True).status == 401
+    assert ingress.ask("staff.example.com", headers=PASSWORD, tls=True).status == 200
+    assert ingress.ask("lax.example.com").status == 401
+
+    for source, scheme, status in [
+        (BALANCER, "http", 308),
+        (BALANCER, "https", 401),
+        (BALANCER, "https, http", 401),
+        (BALANCER, None, 401),
+        (OUTSIDE, "https", 401),
+        (OUTSIDE, None, 308),
+    ]:
+        headers = {"X-Forwarded-Proto": scheme} if scheme else {}
+        assert ingress.ask("staff.example.com", headers=headers, source=source).status == status, (source, scheme)
+
+    ingress.configure(certificates=[])
+    ingress.sync()
+    assert ingress.ask("staff.example.com").status == 401
 
 
 # What ordinary services need
