@@ -29,6 +29,7 @@ FILES = (
 Which of them a host has depends on the inventory's proxy settings.
 """
 
+_NAME = re.compile(r"\w[\w.-]*", re.ASCII)
 _SERVER = re.compile(r"([A-Za-z0-9._-]+)(?::[0-9]+)?")
 """Matches `HOST` or `HOST:PORT`, and captures the host."""
 
@@ -102,14 +103,16 @@ class ProxyFiles:
     For the systemd drop-in, the text is the whole file. For Docker's environment file, it is only mesosctl's lines.
     """
     apt_hosts: tuple[str, ...] = ()
-    """The host names of apt's package sources. They are collected only if the inventory's `no_proxy` lists domains."""
+    """The host names of apt's package sources. They are collected only if the inventory has a proxy."""
+    own_names: tuple[str, ...] = ()
+    """The host's own names and permanent addresses. They too are collected only if the inventory has a proxy."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/proxy.sh` reads."""
     return {
         "proxy_files": " ".join(FILES),
-        "proxy_sources": "1" if cluster.proxy.no_proxy.domains else "",
+        "has_proxy": "1" if cluster.proxy.configured else "",
     }
 
 
@@ -120,4 +123,5 @@ def read(answer: PrintedValues) -> ProxyFiles:
         settings="\n".join(answer.all("proxy_line")),
         docker={path: base64.b64decode(text).decode(errors="replace") for path, text in answer.pairs("docker_proxy")},
         apt_hosts=tuple(sorted({server[1] for server in servers if server})),
+        own_names=tuple(sorted(set(filter(_NAME.fullmatch, answer.all("own_name"))))),
     )

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2154
 # Facts about the proxy settings of a host; read by proxy.py. See host.sh for tell. The head of the program sets
-# proxy_files (ours with the proxy's address), and proxy_sources, which is not empty if no_proxy has domains.
+# proxy_files (ours with the proxy's address), and has_proxy, which is not empty if the inventory has a proxy.
 
 # apt_hosts: tells the servers of apt's sources, in both formats, and in the lists of mirrors that they refer to.
 apt_hosts() {
@@ -26,6 +26,18 @@ apt_hosts() {
 		{ scan($0) }' "$@"
 }
 
+# own_names: tells the host's name, its other forms in /etc/hosts, and the first IPv4 address of each interface. These
+# become a part of files, so nothing counts that comes and goes: DNS, containers' bridges, or a floating address.
+own_names() {
+	read -r _name </proc/sys/kernel/hostname
+	{ ip -o -4 address show scope global primary; cat /etc/hosts; } 2>/dev/null | awk -v head="$n own_name" -v name="$_name" '
+		BEGIN { short = name; sub(/\..*/, "", short); print head, name; print head, short }
+		{ sub(/#.*/, "") }
+		$3 != "inet" { for (at = 2; at <= NF; at++) if (index($at, short ".") == 1) print head, $at }
+		$3 == "inet" && $2 !~ /^(docker|br-|virbr|cni|mesos)/ && $4 !~ /\/32$/ { sub(/\/.*/, "", $4); print head, $4 }
+	'
+}
+
 for _file in $proxy_files; do
 	[ -f "$_file" ] || continue
 	# shellcheck disable=SC2086 # one word each
@@ -40,4 +52,7 @@ for _file in /etc/sysconfig/docker /etc/default/docker; do
 	[ ! -f $_file ] || tell docker_proxy "$_file $(sed -n '/^# BEGIN mesosctl proxy$/,/^# END mesosctl proxy$/p' $_file | base64 -w 0)"
 	[ ! -d /run/systemd/system ] || break
 done
-[ -z "$proxy_sources" ] || apt_hosts
+if [ -n "$has_proxy" ]; then
+	apt_hosts
+	own_names
+fi

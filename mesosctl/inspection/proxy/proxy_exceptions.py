@@ -124,7 +124,7 @@ def _convert_entry(entry: str) -> str:
 def _is_covered(cluster: Cluster, entry: str) -> bool:
     target = entry.removeprefix(".")
     is_listed = target in (*no_proxy.list_declared(cluster), cluster.names.network)
-    return is_listed or no_proxy.covers(cluster, target) or no_proxy.always_bypasses_proxy(cluster, target)
+    return is_listed or no_proxy.covers(cluster, target)
 
 
 def format_inventory_line(cluster: Cluster, entries: Iterable[str]) -> str:

@@ -12,17 +12,14 @@ lazy from urllib.request import proxy_bypass_environment  # type: ignore[attr-de
 
 from mesosctl.model import Cluster, Proxy, ProxyUrl, Secret
 from mesosctl.tasks.common import no_proxy
-from mesosctl.templates.filters import sh
 
 _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s"']+)""", re.IGNORECASE)
 
 
 def has_different_no_proxy(cluster: Cluster, text: str) -> bool:
-    """Return whether `text` gives login shells a no_proxy list that differs from the inventory's list."""
-    present = [line for line in text.splitlines() if line.startswith("export no_proxy=")]
-    if not present:
-        return False
-    return present != [f"export no_proxy={sh(no_proxy.format_for_environment(cluster))}"]
+    """Return whether `text` has a no_proxy list that differs from the inventory's list."""
+    present = no_proxy.remove_own_names(cluster, parse_no_proxy(text))
+    return bool(present) and present != no_proxy.format_for_environment(cluster)
 
 
 def find_route(url: str, proxy: Proxy, no_proxy_list: str) -> str:

@@ -83,11 +83,11 @@ class Route:
 
 def list_default_addresses(cluster: Cluster) -> list[str]:
     """Return the addresses to test by default: `EXTERNAL_URLS`, and a URL for each entry of no_proxy and each host."""
-    exceptions = cluster.proxy.no_proxy
-    names = [name for name in exceptions.hosts if "*" not in name]
+    exceptions = no_proxy.list_declared_exceptions(cluster)
+    names = list(exceptions.hosts)
     names += [f"www.{domain}" for domain in exceptions.domains]
     # A network is represented by its first host address.
-    networks = (ipaddress.ip_network(cidr, strict=False) for cidr in exceptions.cidrs)
+    networks = map(ipaddress.ip_network, exceptions.networks)
     names += [str(next(network.hosts(), network.network_address)) for network in networks]
     names += [name for host in cluster.hosts for name in host.names_in_cluster]
     return [*EXTERNAL_URLS, *dict.fromkeys(f"http://{bracket_ipv6(name)}/" for name in names)]
@@ -262,10 +262,6 @@ def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: st
     proxy, parts = cluster.proxy, urlsplit(address)
     if no_proxy.covers(cluster, parts.hostname or ""):
         return Way.DIRECT
-    # mesosctl adds some entries to no_proxy by itself, such as the cloud's metadata address. Only some programs must
-    # bypass the proxy for those entries. For the other programs, either way is acceptable.
-    if no_proxy.always_bypasses_proxy(cluster, parts.hostname or ""):
-        return Way.DIRECT if probe.obeys_built_in_exceptions else None
 
     proxy_for_scheme = {"http": proxy.http, "https": proxy.https}.get(parts.scheme, proxy.http or proxy.https)
     return Way.PROXY if proxy_for_scheme else None

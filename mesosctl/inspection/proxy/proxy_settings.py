@@ -17,7 +17,7 @@ from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host
-from mesosctl.tasks.common import proxy_url
+from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy.configuration import TOOLS
 from mesosctl.tasks.proxy.tools.tool import HIDDEN, ProxyTool, SettingsReader
 
@@ -165,6 +165,8 @@ def _compare_agent_settings(cluster: Cluster, agent_proxy: AgentProxy) -> Iterat
         ("containers", tools.containers, agent_proxy.containers),
     ):
         declared = dict(proxy_url.list_variables(cluster)) if is_on else {}
+        if "no_proxy" in present:
+            present = {**present, "no_proxy": no_proxy.remove_own_names(cluster, present["no_proxy"])}
 
         for key in dict.fromkeys([*declared, *present]):
             value, expected = _hide_login(present.get(key, "")), _hide_login(declared.get(key, ""))

@@ -24,7 +24,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     # If only login shells get the proxy, the agent needs an empty file, or its launcher would fall back on theirs.
     if host.has(Role.AGENT) and cluster.proxy.configured and (tools.profile or tools.agent):
-        content = _render_variables(cluster) if tools.configures_agent else _WITHOUT_PROXY
+        own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
+        content = _render_variables(cluster, own_names) if tools.configures_agent else _WITHOUT_PROXY
         return [File(path=AGENT_PROXY_FILE, content=content, mode="0600", notify=notify)]
 
     may_have_file = host.has(Role.AGENT) or AGENT_PROXY_FILE in facts.ownership.paths
@@ -32,9 +33,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 @once_per_cluster
-def _render_variables(cluster: Cluster) -> str:
+def _render_variables(cluster: Cluster, own_names: tuple[str, ...]) -> str:
     urls = proxy_url.make_urls(cluster.proxy)
-    return render(AGENT_PROXY_FILE, urls, no_proxy=no_proxy.format_for_environment(cluster))
+    return render(AGENT_PROXY_FILE, urls, no_proxy=no_proxy.format_for_environment(cluster, own_names))
 
 
 # `proxy show` reads these variables from the running agent, in `proxy_processes.py`. So this entry has no reader.

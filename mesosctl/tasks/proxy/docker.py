@@ -122,7 +122,7 @@ def _render_drop_in(cluster: Cluster) -> str:
         DROP_IN,
         proxy_url.make_urls(cluster.proxy),
         no_proxy=no_proxy.format_for_docker(cluster),
-        node_count=len(no_proxy.nodes_for_docker(cluster)),
+        node_count=len(no_proxy.list_added_for_docker(cluster)),
     )
 
 
@@ -133,7 +133,7 @@ def _render_environment(cluster: Cluster, *, export: bool) -> str:
         SYSCONFIG,
         proxy_url.make_urls(cluster.proxy),
         no_proxy=no_proxy.format_for_docker(cluster),
-        node_count=len(no_proxy.nodes_for_docker(cluster)),
+        node_count=len(no_proxy.list_added_for_docker(cluster)),
         export=export,
     )
 
@@ -181,10 +181,10 @@ def _find_proxy(answer: PrintedValues, url: str) -> str | None:
 def _find_excuse(cluster: Cluster, target: str) -> str:
     """Return why it is acceptable that Docker uses the proxy for `target`, or "" if `proxy test` should report that.
 
-    It is acceptable for a node, because Docker's restart may have been postponed after the node joined.
+    Docker's restart may have been postponed after mesosctl added an entry, such as a node that joined.
     """
-    is_node = target in no_proxy.nodes_for_docker(cluster)
-    return "it was started without this node in its NO_PROXY" if is_node else ""
+    is_added = no_proxy.covers(cluster, target) and not no_proxy.list_declared_exceptions(cluster).covers(target)
+    return "it was started without this address in its NO_PROXY" if is_added else ""
 
 
 def _parse_environment(text: str) -> list[Setting]:

@@ -1,7 +1,8 @@
 """Avoids restarting Docker when only the cluster's hosts (nodes) in its NO_PROXY have changed.
 
 mesosctl writes Docker's proxy variables into a file, usually a systemd drop-in. NO_PROXY first has the entries that the
-inventory declares in `proxy.no_proxy`, and then the nodes. A comment in the file says how many entries are nodes.
+inventory declares in `proxy.no_proxy`, and then the nodes. A comment in the file says how many entries are nodes. The
+DNS zones and the network of the apps count as nodes.
 
 Docker reads the file only when it starts, and a restart may stop containers. That is too high a price each time a host
 joins or leaves, because Docker rarely pulls images from a node. So if only the nodes change, mesosctl updates the file
@@ -47,8 +48,7 @@ def differs_only_in_nodes(cluster: Cluster, current_text: str, desired_text: str
 
     entries = parse_no_proxy(current_text)
     if comment := _NODE_COUNT_COMMENT.search(current_text):
-        node_count = int(comment[1])
-        entries_before_nodes = tuple(entries[:-node_count])
+        entries_before_nodes = tuple(entries[: len(entries) - int(comment[1])])
         return entries_before_nodes == no_proxy.list_declared(cluster)
     # mesosctl up to 0.5 wrote no such comment, so it is necessary to guess which entries are nodes.
     return looks_like_declared_plus_nodes(cluster, entries)
@@ -62,7 +62,7 @@ def looks_like_declared_plus_nodes(cluster: Cluster, entries: Sequence[str]) -> 
     """
     declared = no_proxy.list_declared(cluster)
     leading_entries, further_entries = tuple(entries[: len(declared)]), entries[len(declared) :]
-    has_further_networks = any("/" in entry for entry in further_entries)
+    has_further_networks = any("/" in entry and entry != cluster.names.network for entry in further_entries)
     return cluster.proxy.no_proxy.nodes and leading_entries == declared and not has_further_networks
 
 

@@ -27,20 +27,22 @@ PROFILE = "/etc/profile.d/proxy.sh"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the desired state of the file that exports the variables: written, or removed if shells get no proxy."""
-    return former_files.surround_with_copy(_build_profile(cluster, host), facts)
+    return former_files.surround_with_copy(_build_profile(cluster, host, facts), facts)
 
 
-def _build_profile(cluster: Cluster, host: Host) -> File | FileReverted:
+def _build_profile(cluster: Cluster, host: Host, facts: Facts) -> File | FileReverted:
     if cluster.proxy.configured and cluster.proxy.tools.profile:
-        return File(path=PROFILE, content=_render_profile(cluster))
+        return File(path=PROFILE, content=_render_profile(cluster, no_proxy.list_own_names(cluster, facts.proxy_files)))
 
     # An agent that has no file of its own reads this one when it starts (see `agent_environment.py`).
     return FileReverted(path=PROFILE, notify=(runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ())
 
 
 @once_per_cluster
-def _render_profile(cluster: Cluster) -> str:
-    return render(PROFILE, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster))
+def _render_profile(cluster: Cluster, own_names: tuple[str, ...]) -> str:
+    return render(
+        PROFILE, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster, own_names)
+    )
 
 
 # The part of `proxy show` that reads the variables. It uses two functions of the surrounding script. `as_login` runs a
@@ -96,8 +98,6 @@ TOOL = ProxyTool(
             command="curl",
             functions=_TRY_CURL,
             is_reported_if_missing=True,
-            # curl must also bypass the proxy for mesosctl's default exceptions, such as a cloud's metadata address.
-            obeys_built_in_exceptions=True,
         ),
         RouteProbe(
             name="python",
@@ -106,7 +106,6 @@ TOOL = ProxyTool(
             functions=_TRY_PYTHON,
             phase=ProbePhase.ONCE,
             call="try_python",
-            obeys_built_in_exceptions=True,
             # Python cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
             find_excuse=excuse_networks,
         ),

@@ -21,6 +21,7 @@ from mesosctl.inspection.proxy import proxy_overrides, proxy_processes
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model import Host as Node
 from mesosctl.model.user_account import UserAccount
+from mesosctl.settings.proxy_syntax import split_port
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.proxy.ca import SYSTEM_BUNDLES
 from mesosctl.verify.accounts import look_up_account, read_as_owner
@@ -73,10 +74,14 @@ def get_expected_urls(cluster: Cluster) -> dict[str, str]:
     return {scheme: format_proxy_url(cluster, proxy) for scheme, proxy in declared.items() if proxy}
 
 
+def list_declared_hosts(cluster: Cluster) -> set[str]:
+    return {split_port(entry)[0] for entry in cluster.proxy.no_proxy.hosts}
+
+
 def list_direct_hosts(cluster: Cluster) -> set[str]:
     """Return the names and addresses that must be reached without the proxy."""
     nodes = {name for node in cluster.hosts for name in node.names_in_cluster}
-    return set(cluster.proxy.no_proxy.hosts) | (nodes if cluster.proxy.no_proxy.nodes else set())
+    return list_declared_hosts(cluster) | (nodes if cluster.proxy.no_proxy.nodes else set())
 
 
 def assert_proxy_urls(
@@ -262,7 +267,7 @@ def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     for scheme, actual_url in (("http", http), ("https", https)):
         assert actual_url.rstrip("/") == masked_urls.get(scheme, ""), f"{scheme} goes to {actual_url or 'no proxy'}"
 
-    missing = set(cluster.proxy.no_proxy.hosts) - set(direct_hosts.split(","))
+    missing = list_declared_hosts(cluster) - set(direct_hosts.split(","))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
 
     # The daemon's environment has the real credentials.

@@ -32,7 +32,7 @@ PROXY = Proxy(
     https=URL,
     username="joe",
     password=Secret("env:P", "hush"),
-    no_proxy=NoProxy(hosts=("localhost", "*.glob"), domains=("corp.example",), cidrs=("10.0.0.0/8", "fd00::/8")),
+    no_proxy=NoProxy(hosts=("localhost:81",), domains=("corp.example",), cidrs=("10.0.0.0/8", "fd00::/8")),
 )
 HOSTS = (
     Host(name="m1", address="10.0.0.1", roles=frozenset({Role.MASTER})),
@@ -220,7 +220,7 @@ class TestRead:
         assert found["docker", "http://example.com/"].via == "proxy.corp:3128"
         assert found["docker", "http://10.7.7.7/"].way is Way.DIRECT
         assert not found["docker", "http://m1/"].wrong
-        assert "started without this node" in found["docker", "http://m1/"].excuse
+        assert "started without this address" in found["docker", "http://m1/"].excuse
 
     def test_a_docker_that_does_not_run_says_nothing(self) -> None:
         assert self.routes("a1", "tool docker")["docker", "http://m1/"].way is Way.UNKNOWN

@@ -31,7 +31,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    excuse_networks,
+    excuse_ipv6_networks,
     list_shown_urls,
 )
 from mesosctl.templates import render
@@ -43,24 +43,32 @@ GITPROXY_LOGIN = "/etc/gitproxy.auth"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the desired state of mesosctl's block of lines in /etc/gitconfig, and of the files of gitproxy."""
-    return [_build_gitconfig_block(cluster), *_build_gitproxy_files(cluster, socat_may_be_old=socat.may_be_old(facts))]
+    own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
+    gitproxy_files = _build_gitproxy_files(cluster, own_names, socat_may_be_old=socat.may_be_old(facts))
+    return [_build_gitconfig_block(cluster, own_names), *gitproxy_files]
 
 
 @once_per_cluster
-def _build_gitconfig_block(cluster: Cluster) -> Block:
+def _build_gitconfig_block(cluster: Cluster, own_names: tuple[str, ...]) -> Block:
     """Return mesosctl's block in /etc/gitconfig. If git gets no proxy, the block is empty, which removes it."""
     proxy = cluster.proxy
     url = proxy.https or proxy.http
     if not url or not proxy.tools.git:
         return Block(path=GITCONFIG, name="proxy", content="")
 
-    bypassing_proxy = tuple(dict.fromkeys([*no_proxy.list_exact_hosts(cluster), *proxy.no_proxy.domains]))
-    content = render(GITCONFIG, address=proxy_url.with_login(proxy, url), gitproxy=GITPROXY, direct=bypassing_proxy)
+    hosts, domains, _ = no_proxy.list_exceptions(cluster)
+    content = render(GITCONFIG, address=proxy_url.with_login(proxy, url), gitproxy=GITPROXY, direct=hosts + domains)
+    content += _render_exceptions(cluster, no_proxy.list_git_patterns(cluster)) + _render_exceptions(cluster, own_names)
     return Block(path=GITCONFIG, name="proxy", content=content)
 
 
 @once_per_cluster
-def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[Resource]:
+def _render_exceptions(cluster: Cluster, patterns: tuple[str, ...]) -> str:
+    return render(f"{GITCONFIG}.exceptions", urls=no_proxy.list_git_urls(cluster, patterns)) if patterns else ""
+
+
+@once_per_cluster
+def _build_gitproxy_files(cluster: Cluster, own_names: tuple[str, ...], *, socat_may_be_old: bool) -> list[Resource]:
     """Return the script `gitproxy` and the file with the proxy's credentials. Each is removed if it is not needed."""
     proxy = cluster.proxy
     url = proxy.http or proxy.https
@@ -72,8 +80,9 @@ def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[R
         host=bracket_ipv6(url.host),
         port=url.port,
         login_file=GITPROXY_LOGIN if proxy.username else "",
-        hosts=no_proxy.list_exact_hosts(cluster),
-        domains=proxy.no_proxy.domains,
+        hosts=" ".join((*no_proxy.list_exceptions(cluster).hosts, *own_names)).lower(),
+        domains=" ".join(no_proxy.list_exceptions(cluster).domains).lower(),
+        address_prefixes=" ".join(no_proxy.list_address_prefixes(cluster)),
         socat_may_be_old=socat_may_be_old,
     )
     script = File(path=GITPROXY, content=content, mode="0755")
@@ -149,7 +158,14 @@ TOOL = ProxyTool(
     find_warnings=_find_login_warnings,
     readers=(SettingsReader(name="git", position=30, script=_SHOW_SCRIPT, list_declared=_list_expected_settings),),
     probes=(
-        RouteProbe(name="git", position=30, command="git", functions=_TRY_GIT, is_reported_if_missing=True),
+        RouteProbe(
+            name="git",
+            position=30,
+            command="git",
+            functions=_TRY_GIT,
+            is_reported_if_missing=True,
+            find_excuse=excuse_ipv6_networks,
+        ),
         RouteProbe(
             name="git://",
             position=40,
@@ -159,8 +175,7 @@ TOOL = ProxyTool(
             call='for _address in $git_addresses; do beside try_git "$_address"; done',
             uses_git_protocol=True,
             reads_variables=False,
-            # gitproxy cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
-            find_excuse=excuse_networks,
+            find_excuse=excuse_ipv6_networks,
         ),
     ),
     files=(

@@ -32,7 +32,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     RouteProbe,
     SettingsReader,
     decode_sent_text,
-    excuse_networks,
+    excuse_ipv6_networks,
 )
 from mesosctl.templates import render
 
@@ -86,7 +86,8 @@ def _build_settings_file(cluster: Cluster, facts: Facts, user: UserAccount) -> l
     existing = facts.files.get(path, "")
     # As for the other tools, a later `bootstrap` leaves a proxy alone that the site has activated since.
     may_disable = facts.proxy_overrides.may_disable or path not in facts.ownership.paths
-    content = _merge_our_proxies(cluster, existing, may_disable=may_disable)
+    own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
+    content = _merge_our_proxies(cluster, existing, own_names, may_disable=may_disable)
     merge = _describe_merge(existing, facts.files.get(f"original {path}", ""))
 
     # `secret` hides the whole content from diffs. Masking only known passwords would not be enough, because the user's
@@ -156,7 +157,7 @@ def _list_protocols(cluster: Cluster) -> list[str]:
 
 
 @once_per_cluster  # most hosts have the same file, or none
-def _merge_our_proxies(cluster: Cluster, existing: str, *, may_disable: bool) -> str:
+def _merge_our_proxies(cluster: Cluster, existing: str, own_names: tuple[str, ...], *, may_disable: bool) -> str:
     """Return the text of the settings.xml `existing`, with the inventory's proxies merged into it."""
     proxy = cluster.proxy
     # For https, Maven falls back to the http proxy by itself.
@@ -167,7 +168,7 @@ def _merge_our_proxies(cluster: Cluster, existing: str, *, may_disable: bool) ->
         proxies=proxies,
         username=proxy.username or "",
         password=proxy_url.password(proxy),
-        non_proxy_hosts=no_proxy.format_for_java(cluster),
+        non_proxy_hosts=no_proxy.format_for_java(cluster, own_names),
     )
     merged = maven_settings.merge(existing, elements.rstrip("\n"))
     return maven_settings.deactivate_others(merged, _list_protocols(cluster)) if may_disable else merged
@@ -179,7 +180,9 @@ def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, st
     for scheme, url in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
         if url:
             settings[scheme] = f"{url.host}:{url.port}"
-            settings[f"{scheme}.nonProxyHosts"] = no_proxy.format_for_java(cluster)
+            settings[f"{scheme}.nonProxyHosts"] = no_proxy.format_for_java(
+                cluster, no_proxy.list_own_names(cluster, files)
+            )
     return settings
 
 
@@ -269,8 +272,7 @@ TOOL = ProxyTool(
             call="try_maven",
             is_reported_if_missing=True,
             reads_variables=False,
-            # Maven cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
-            find_excuse=excuse_networks,
+            find_excuse=excuse_ipv6_networks,
         ),
     ),
     files=(ConfigFiles(paths=("~/.m2/settings.xml",), parse=_find_settings),),

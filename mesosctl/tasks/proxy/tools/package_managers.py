@@ -13,7 +13,6 @@ from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
-from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy.tools.settings import (
     Remedy,
@@ -28,7 +27,6 @@ from mesosctl.tasks.proxy.tools.tool import (
     RouteProbe,
     SettingsReader,
     decode_sent_text,
-    excuse_networks,
     list_shown_urls,
 )
 from mesosctl.templates import render
@@ -54,7 +52,7 @@ def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
     If the file changes, `notify` marks apt's package lists as outdated, so that the next installation runs `apt-get
     update` first.
     """
-    content = render_apt_conf(cluster, facts.proxy_files.apt_hosts)
+    content = render_apt_conf(cluster, facts.proxy_files.apt_hosts, no_proxy.list_own_names(cluster, facts.proxy_files))
     if not content:
         return FileReverted(path=APT_CONF, notify=("apt-lists",))
 
@@ -64,16 +62,16 @@ def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
 
 
 @once_per_cluster
-def render_apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
+def render_apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = (), own_names: tuple[str, ...] = ()) -> str:
     """Return the text of mesosctl's file for apt, or "" if apt gets no proxy.
 
-    `source_hosts` are the servers of the host's package sources. apt cannot bypass the proxy for a whole domain, so
-    each of these servers that matches `no_proxy` is listed by name.
+    `source_hosts` are the servers of the host's package sources. apt cannot bypass the proxy for a domain or a
+    network, so each of these servers that matches `no_proxy` is listed by name.
     """
     proxy = cluster.proxy
     if not proxy.configured or not proxy.tools.packages:
         return ""
-    return render(APT_CONF, proxy_url.make_urls(proxy), direct=no_proxy.list_for_apt(cluster, source_hosts))
+    return render(APT_CONF, proxy_url.make_urls(proxy), direct=no_proxy.list_for_apt(cluster, source_hosts, own_names))
 
 
 @once_per_cluster
@@ -90,7 +88,9 @@ def _list_expected_apt_settings(cluster: Cluster, files: ProxyFiles) -> dict[str
     """Return the settings that `proxy show` expects apt to have. `DIRECT` lists the hosts that bypass the proxy."""
     settings = {f"Acquire::{scheme}::Proxy": url for scheme, url in list_shown_urls(cluster).items()}
     if cluster.proxy.http:
-        settings["DIRECT"] = " ".join(no_proxy.list_for_apt(cluster, files.apt_hosts))
+        settings["DIRECT"] = " ".join(
+            no_proxy.list_for_apt(cluster, files.apt_hosts, no_proxy.list_own_names(cluster, files))
+        )
     return settings
 
 
@@ -104,9 +104,8 @@ def _find_excuse_for_apt(cluster: Cluster, target: str) -> str:
     If there is such a reason, `proxy test` tolerates that apt uses the proxy. apt can bypass the proxy only for single
     names and addresses, not for domains or networks.
     """
-    if is_address(target):
-        return excuse_networks(cluster, target)
-    return "" if target in no_proxy.list_exact_hosts(cluster) else "this tool supports domains only for its own sources"
+    is_listed = target in no_proxy.list_for_apt(cluster, ())
+    return "" if is_listed else "this tool supports domains and networks only for its own sources"
 
 
 def _parse_apt_conf(text: str, *, follows_ours: bool = True) -> Iterator[Setting]:

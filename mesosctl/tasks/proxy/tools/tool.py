@@ -66,15 +66,20 @@ def excuse_networks(cluster: Cluster, target: str) -> str:
     This is a `RouteProbe.find_excuse` for tools that cannot bypass the proxy for a whole network. If `no_proxy` has
     10.0.0.0/8, such a tool still uses the proxy for 10.1.2.3, unless that address is listed too.
     """
-    if is_address(target) and target not in no_proxy.list_exact_hosts(cluster):
+    if is_address(target) and target not in no_proxy.list_exceptions(cluster).hosts:
         return "this tool supports only addresses, not networks"
     return ""
+
+
+def excuse_ipv6_networks(cluster: Cluster, target: str) -> str:
+    """Like `excuse_networks`, for the tools that get IPv4 networks as wildcards."""
+    return "this tool supports no IPv6 networks" if ":" in target and excuse_networks(cluster, target) else ""
 
 
 def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the lower-case variables that `proxy show` expects a login shell to have, with credentials hidden."""
     variables = {f"{scheme}_proxy": url for scheme, url in list_shown_urls(cluster).items()}
-    return variables | {"no_proxy": no_proxy.format_for_environment(cluster)}
+    return variables | {"no_proxy": no_proxy.format_for_environment(cluster, no_proxy.list_own_names(cluster, files))}
 
 
 def decode_sent_text(answer: PrintedValues, name: str) -> str:
@@ -149,11 +154,6 @@ class RouteProbe:
     """Whether `proxy test` mentions the program if it is not installed, instead of silently leaving it out."""
     reads_variables: bool = True
     """Whether the program uses variables such as `http_proxy` if its own settings are switched off in `proxy.tools`."""
-    obeys_built_in_exceptions: bool = False
-    """Whether the program must bypass the proxy for the addresses that mesosctl adds to `no_proxy` by itself.
-
-    An example is a cloud's metadata address. If false, the program may reach these addresses either way.
-    """
     find_excuse: Callable[[Cluster, str], str] = lambda cluster, target: ""
     """Returns why the program cannot be told to reach a name or an address directly, or "" if it can.
 

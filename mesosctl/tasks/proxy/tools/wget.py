@@ -43,8 +43,9 @@ WGET2RC = "/etc/wget2rc"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return mesosctl's blocks in the files of wget, wget2 and each user. An empty block is removed from its file."""
     is_on = cluster.proxy.configured and cluster.proxy.tools.wget
-    wgetrc = _render_wgetrc(cluster) if is_on else ""
-    wget2rc = _render_wget2rc(cluster) if is_on else ""
+    own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
+    wgetrc = _render_wgetrc(cluster, own_names) if is_on else ""
+    wget2rc = _render_wget2rc(cluster, own_names) if is_on else ""
 
     blocks: list[Resource] = [
         Block(path=WGETRC, name="proxy", content=wgetrc),
@@ -60,12 +61,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 @once_per_cluster
-def _render_wgetrc(cluster: Cluster) -> str:
-    return render(WGETRC, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster))
+def _render_wgetrc(cluster: Cluster, own_names: tuple[str, ...]) -> str:
+    return render(
+        WGETRC, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster, own_names)
+    )
 
 
 @once_per_cluster
-def _render_wget2rc(cluster: Cluster) -> str:
+def _render_wget2rc(cluster: Cluster, own_names: tuple[str, ...]) -> str:
     proxy = cluster.proxy
     username, password = proxy.username or "", proxy_url.password(proxy)
 
@@ -79,7 +82,7 @@ def _render_wget2rc(cluster: Cluster) -> str:
         WGET2RC,
         http=str(proxy.http or ""),
         https=str(proxy.https or ""),
-        no_proxy=no_proxy.format_for_environment(cluster),
+        no_proxy=no_proxy.format_for_environment(cluster, own_names),
         username=username,
         password=password,
     )
@@ -176,7 +179,6 @@ TOOL = ProxyTool(
             command="wget",
             functions=_TRY_WGET,
             is_reported_if_missing=True,
-            obeys_built_in_exceptions=True,
             # wget cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
             find_excuse=excuse_networks,
         ),

@@ -77,10 +77,24 @@ def test_other_nodes_are_written_and_wait_for_the_next_restart(facts, nodes):
         assert {*nodes, *nodes.values()} <= set(docker_nodes.parse_no_proxy(content))
 
 
+@pytest.mark.parametrize("networks", [(), ("10.0.0.0/8",)], ids=["nodes listed", "nodes in a network"])
+def test_an_upgrade_adds_the_zones_of_apps_without_a_restart(facts, networks, monkeypatch):
+    def make_cluster():
+        return cluster({"10.0.0.1": "10.0.0.1", "a1": "10.0.0.2"}, no_proxy=NoProxy(hosts=("a1",), cidrs=networks))
+
+    with monkeypatch.context() as release_0_12:
+        nodes = () if networks else ("10.0.0.1", "10.0.0.2")
+        release_0_12.setattr(no_proxy, "list_added_for_docker", lambda cluster: nodes)
+        files = written(make_cluster(), facts)
+
+    assert files != written(make_cluster(), facts)
+    assert not restarts_docker(planned(make_cluster(), facts, files))
+
+
 @pytest.mark.parametrize("listed", ["10.0.0.1,10.0.0.2", "10.0.0.1,node2.corp,gone.corp"])
 def test_the_files_of_release_0_5_are_replaced_without_a_restart(facts, listed):
     def of_earlier_release(content):
-        content = content.replace(",".join(no_proxy.nodes_for_docker(cluster())), listed)
+        content = content.replace(",".join(no_proxy.list_added_for_docker(cluster())), listed)
         return re.sub(r"# Nodes at the end.*\n", "", content)
 
     files = {path: of_earlier_release(content) for path, content in written(cluster(), facts).items()}

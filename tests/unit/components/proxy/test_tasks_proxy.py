@@ -3,6 +3,7 @@
 import configparser
 import os
 import re
+import socket
 import subprocess
 import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
@@ -92,7 +93,7 @@ def test_profile_is_read_by_shells(tmp_path: Path, shell: str) -> None:
     assert all(credentials(values[name]) == ("ann o'hara", PASSWORD) for name in names[:6])
     assert values["no_proxy"] == values["NO_PROXY"]
     assert values["no_proxy"].split(",") == [
-        *("localhost", "127.0.0.1", "m1", "10.0.0.1", "a1", "192.168.7.9"),
+        *("localhost", "127.0.0.1", "m1", "10.0.0.1", "a1", "192.168.7.9", "::1", "0.0.0.0"),
         *("169.254.169.254", "fd00:ec2::254", "100.100.100.200", "metadata.google.internal"),
         *("corp.example", ".corp.example", "mesos", ".mesos", "l4lb.thisdcos.directory", ".l4lb.thisdcos.directory"),
         *("10.0.0.0/8", "172.16.0.0/12", "198.19.240.0/20"),
@@ -189,7 +190,10 @@ def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
     values = dict(word[1:-1].replace("%%", "%").split("=", 1) for word in words)
     assert all("%" not in word.replace("%%", "") for word in words)
     assert credentials(values["HTTPS_PROXY"]) == ("ann o'hara", PASSWORD)
-    assert values["NO_PROXY"] == "localhost,127.0.0.1,corp.example,10.0.0.0/8,172.16.0.0/12,m1,a1,192.168.7.9"
+    assert values["NO_PROXY"] == (
+        "localhost,127.0.0.1,corp.example,10.0.0.0/8,172.16.0.0/12,m1,a1,192.168.7.9,"
+        "mesos,l4lb.thisdcos.directory,198.19.240.0/20"
+    )
     unit = tmp_path / "docker.service"
     unit.write_text("[Service]\nExecStart=/bin/true\n" + drop_in.content)
     verify = subprocess.run(
@@ -198,13 +202,14 @@ def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
     assert "docker.service" not in verify.stderr
 
 
-def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
+def test_apt_goes_directly_to_the_sources_in_a_domain_or_network(tmp_path: Path) -> None:
     folder = tmp_path / "etc/apt"
     (folder / "sources.list.d").mkdir(parents=True)
     (folder / "sources.list").write_text(
         "deb [arch=amd64] http://ann:hush@One.corp.example:81/debian stable main # http://remark.corp.example\n"
         "# deb http://disabled.corp.example/debian stable main\n"
         "deb http://deb.debian.org/debian stable main\ndeb http://notcorp.example/debian stable main\n"
+        "deb http://10.9.9.9:81/debian ./\ndeb http://11.9.9.9/debian ./\n"
     )
     (folder / "sources.list.d/a.sources").write_text(
         f"Types: deb\nURIs: https://two.corp.example/a\n http://corp.example/b mirror+file:{folder}/mirrors\n"
@@ -212,7 +217,7 @@ def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
     (folder / "sources.list.d/a.list.save").write_text("deb http://ignored.corp.example/debian stable main\n")
     (folder / "mirrors").write_text("https://three.corp.example/debian\tpriority:1\n")
 
-    program = render_script("facts/proxy.sh", {"n": "-", "proxy_files": "", "proxy_sources": "1"})
+    program = render_script("facts/proxy.sh", {"n": "-", "proxy_files": "", "has_proxy": "1"})
     printed = subprocess.check_output(["sh", "-c", TELL + program.replace(" /etc/", f" {tmp_path}/etc/")], text=True)
     answer = PrintedValues("-")
     for line in printed.splitlines():
@@ -223,7 +228,8 @@ def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
         r"Acquire::https::Proxy::(\S+)", content(resources(cluster(), facts), f"file {package_managers.APT_CONF}")
     )
     in_domain = {"One.corp.example", "two.corp.example", "three.corp.example", "corp.example"}
-    assert set(direct) == {*no_proxy.list_exact_hosts(cluster()), *in_domain}
+    assert set(direct) == {*no_proxy.list_for_apt(cluster(), (), facts.proxy_files.own_names), *in_domain, "10.9.9.9"}
+    assert socket.gethostname() in direct
     assert "hush" not in printed
 
 
@@ -234,7 +240,7 @@ def test_apt_goes_directly_to_the_repositories_that_the_run_adds(mesos: MesosPac
     docker = replace(cluster().docker, repository="https://b.corp.example/docker")
     mirrored = replace(cluster(), distribution=mesos, docker=docker)
     assert no_proxy.list_for_apt(mirrored, ()) == (
-        *no_proxy.list_exact_hosts(mirrored),
+        *no_proxy.list_for_apt(cluster(), ()),
         "a.corp.example",
         "b.corp.example",
     )
@@ -321,7 +327,9 @@ def test_maven_settings_that_cannot_be_read_are_left_alone(existing: str) -> Non
 @pytest.mark.needs("git")
 def test_git_reads_its_configuration(tmp_path: Path) -> None:
     file = tmp_path / "gitconfig"
-    file.write_text(content(resources(cluster()), "block proxy in /etc/gitconfig"))
+    with_port = cluster(no_proxy=replace(cluster().proxy.no_proxy, domains=("corp.example:8443",)))
+    facts = replace(make_typical_facts("debian"), proxy_files=proxy_facts.ProxyFiles(own_names=("own",)))
+    file.write_text(content(resources(with_port, facts), "block proxy in /etc/gitconfig"))
 
     def git(*arguments: str) -> str:
         run = subprocess.run(
@@ -330,8 +338,10 @@ def test_git_reads_its_configuration(tmp_path: Path) -> None:
         return run.stdout.rstrip("\n")
 
     assert credentials(git("--get", "http.proxy")) == ("ann o'hara", PASSWORD)
-    assert git("--get-urlmatch", "http.proxy", "https://m1/repository.git") == ""
-    assert git("--get-urlmatch", "http.proxy", "https://elsewhere.example/") != ""
+    for server in ("m1", "own", "[::1]", "a.b.c.d.corp.example", "git.corp.example:8443", "10.1.2.3", "172.31.0.1"):
+        assert git("--get-urlmatch", "http.proxy", f"https://{server}/repository.git") == ""
+    for server in ("elsewhere.example", "elsewhere.example:8443", "notcorp.example", "172.32.0.1"):
+        assert git("--get-urlmatch", "http.proxy", f"https://{server}/") != ""
     proxies = git("--get-all", "core.gitProxy").splitlines()
     assert proxies[-1] == "/usr/bin/gitproxy"
     assert {"none for corp.example", "none for m1", "none for 10.0.0.1"} <= set(proxies[:-1])
@@ -354,6 +364,10 @@ def test_gitproxy_hides_the_password_and_takes_no_options_from_git(tmp_path: Pat
         "STDIO",
         "PROXY:web-proxy.corp:github.com:9418,proxyport=8080,proxy-authorization-file=/etc/gitproxy.auth",
     ]
+    for server in ("m1", "Git.Corp.Example", "10.1.2.3", "172.31.0.1"):
+        assert gitproxy(server, "9418").stdout.splitlines() == ["STDIO", f"TCP:{server}:9418"]
+    for server in ("m", "notcorp.example", "10.example.com", "172.160.0.1"):
+        assert "PROXY:" in gitproxy(server, "9418").stdout
     assert gitproxy("h,exec=x", "9418").returncode == 2
 
 
