@@ -8,5 +8,6 @@ and change single fields on the command line (`edit.py`). A file passes through 
 - `yaml_tree.py` and `json_tree.py` parse the text into the same nodes as an inventory has.
 - `documents.py` turns the nodes into plain values. On the way, `ambiguities.py` looks for text that YAML reads
   differently than its author meant, and `variables.py` fills in `${var.NAME}`.
-- `report.py` collects the errors and warnings, and `quoting.py` writes the corrected lines for them.
+- `report.py` collects the errors, doubts and warnings, and `quoting.py` writes the corrected lines for them.
+- `places.py` finds the position of a field that Marathon objects to.
 """

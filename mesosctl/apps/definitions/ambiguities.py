@@ -1,10 +1,9 @@
 """Finds text in a definition that YAML may read differently than its author meant.
 
-Text that is very likely misread is an error, and the message has the line to write. Text that may be meant as YAML
-reads it gets a warning.
+Text that is very likely misread is refused, and the message has the line to write. A comma that YAML most likely reads
+as it was meant gets a warning.
 """
 
-import json
 import re
 from collections import defaultdict
 from collections.abc import Iterator
@@ -13,11 +12,11 @@ from typing import NamedTuple, TypeGuard
 
 from mesosctl.apps.definitions.field_types import FieldPath, find_field_types, is_definition
 from mesosctl.apps.definitions.quoting import can_show, format_entry, quote
-from mesosctl.apps.definitions.report import NO_POSITION, FileReport
+from mesosctl.apps.definitions.report import Doubt, FileReport
 from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
 from mesosctl.settings.yaml_parser import is_merge_key
+lazy from mesosctl.shared.marathon_model.admission import COMMENT_PREFIXES
 
-_COMMENT_KEY_PREFIXES = ("_", "//", "#")
 _COLON = re.compile(r"\s*:")
 _COMMENT = re.compile(r"[ \t]+(#[^\r\n]*)")
 _COMMENT_AS_LAST_VALUE = re.compile(r":[ \t]+(#[^\r\n]*+)\s+$")
@@ -49,24 +48,28 @@ def check_mapping(mapping: Mapping, path: FieldPath, report: FileReport) -> None
 
 
 def check_text_list(sequence: Sequence, path: FieldPath, report: FileReport) -> None:
-    """Warn about a comma without a space in a list such as `args: [--tables, users,orders]`.
+    """Report a comma without a space in a list such as `args: [--tables, users,orders]`.
 
-    In a list other than a command's arguments, such a comma is suspicious only if other commas do have a space.
+    It is suspicious in a command's arguments, and if other commas do have a space. Both together are an error.
     """
     pairs = list(pairwise(sequence.items))
     tight_items = [item for item, following in pairs if _is_unquoted(item) and _is_tight(item, following)]
-    if path[-1] in ("args", "argv") or len(tight_items) < len(pairs):
-        for item in tight_items[:1]:
-            advice = "put a value that contains a comma in quotes, or add a space after the comma"
-            report.warn(item.mark, f"a comma separates two items of {path[-1]}; {advice}")
+    has_arguments, has_spaces = path[-1] in ("args", "argv"), len(tight_items) < len(pairs)
+    what = f"a comma separates two items of {path[-1]}"
+    fix = "put a value that contains a comma in quotes, or add a space after the comma"
+    for item in tight_items[:1]:
+        if has_arguments and has_spaces:
+            report.add_error(item.mark, what, fix)
+        elif has_arguments or has_spaces:
+            report.warn(item.mark, f"{what}; {fix}")
 
 
 def check_empty_value(scalar: Scalar, path: FieldPath, report: FileReport, *, is_text: bool) -> None:
-    """Warn if a text is empty because YAML has taken what was written for a comment, an anchor or the like.
+    """Report a text that is empty because YAML has taken what was written for a comment, an anchor or the like.
 
     `is_text` is false if it takes the field's type to tell whether the value is a text.
     """
-    if scalar.mark == NO_POSITION or not path:
+    if not path or (scalar.mark == scalar.end and not scalar.plain):
         return
     mark, written = scalar.mark, report.get_text(scalar.mark, scalar.end).strip()
     if not written:
@@ -81,9 +84,9 @@ def check_empty_value(scalar: Scalar, path: FieldPath, report: FileReport, *, is
     meanings = {"#": "a comment", "&": "an anchor", "!": "a tag", "|": "a block of text", ">": "a block of text"}
     meaning = meanings.get(written[:1])
     if meaning and not written.endswith(('""', "''")) and (is_text or str in find_field_types(path)):
-        entry = format_entry(f"{path[-1]}: ", written.splitlines()[0])
-        message = f"{path[-1]} is empty, because {written[0]} begins {meaning}; if that is its value, write {entry}"
-        report.warn(mark, message)
+        # Do not show what was written, because it may be a password.
+        what = f"{path[-1]} is empty, because {written[0]} begins {meaning}"
+        report.add_doubt(mark, Doubt("empty-value", what, 'put the value in quotes, or write "" for an empty one'))
 
 
 def check_number(scalar: Scalar, value: float, path: FieldPath, report: FileReport) -> None:
@@ -108,37 +111,42 @@ def check_number(scalar: Scalar, value: float, path: FieldPath, report: FileRepo
 
 
 def _check_repeated_keys(mapping: Mapping, path: FieldPath, report: FileReport) -> None:
-    earlier_values: dict[str, Node] = {}
+    """Refuse a key that would replace an earlier value with another one."""
+    earlier_entries: dict[str, tuple[Scalar, Node]] = {}
     for key, value in mapping.written:
-        earlier = earlier_values.get(key.text)
-        earlier_values[key.text] = value
-        if earlier is None or key.text.startswith(_COMMENT_KEY_PREFIXES) or is_merge_key(key):
+        earlier_key, earlier = earlier_entries.setdefault(key.text, (key, value))
+        if earlier_key is key or is_merge_key(key) or _strip_positions(earlier) == _strip_positions(value):
+            continue
+        # A variable's name may begin like a comment, as `_JAVA_OPTIONS` does.
+        if key.text.startswith(COMMENT_PREFIXES) and not (key.text[0] == "_" and find_field_types((*path, key.text))):
             continue
 
         ids = [node.text for node in (earlier, value) if isinstance(node, Scalar) and not node.null]
-        if key.text == "id" and is_definition(path) and len({id.strip("/") for id in ids}) == 2:
+        if key.text == "id" and is_definition(path) and len(ids) == 2:
             _refuse_second_id(key, ids[0], ids[1], report)
         else:
-            report.warn(key.mark, f"{key.text} is given twice, and only the last one counts")
-            if is_definition((*path, key.text)) and isinstance(earlier, Sequence) and earlier.items:
-                report.hidden_definitions.append(report.format_place(key.mark))
+            what = f"{key.text} is given twice, first in line {earlier_key.mark.line}"
+            report.add_error(key.mark, what, "join the two, or remove one")
+
+
+def _strip_positions(node: Node) -> object:
+    if isinstance(node, Mapping):
+        return {name: _strip_positions(value) for name, (_, value) in node.entries.items()}
+    return node.text if isinstance(node, Scalar) else list(map(_strip_positions, node.items))
 
 
 def _refuse_second_id(key: Scalar, first_id: str, second_id: str, report: FileReport) -> None:
-    mark = key.mark
-    if mark == NO_POSITION:
-        if match := re.search(rf'"id"\s*:\s*{re.escape(json.dumps(second_id))}', report.text):
-            mark = report.find_mark(match.start())
+    if not key.plain:
         fix = f'write a list with an object for each: [{{"id": "{first_id}", …}}, {{"id": "{second_id}", …}}]'
-    elif mark.column == 1:
+    elif key.mark.column == 1:
         fix = f"if these are two definitions, write this line above the first field of {second_id}: ---"
     else:
         fix = f"if these are two definitions, begin a new item of the list: - id: {second_id}"
-    report.add_error(mark, f"one definition has two ids, {first_id} and {second_id}", fix)
+    report.add_error(key.mark, f"one definition has two ids, {first_id} and {second_id}", fix)
 
 
 def _find_cut_values(mapping: Mapping, report: FileReport) -> Iterator[_CutValue]:
-    """Yield each unquoted value that is followed by keys without a colon. Warn about other such keys."""
+    """Yield each unquoted value that is followed by keys without a colon. Report other such keys."""
     cut: _CutValue | None = None
     is_followed = False
     for key, value in mapping.written:
@@ -151,8 +159,9 @@ def _find_cut_values(mapping: Mapping, report: FileReport) -> Iterator[_CutValue
         elif cut:
             cut, is_followed = cut._replace(end=max(key.end, cut.end)), True
         else:
-            message = f"{key.text} has no colon, so it is a key without a value; if it is part of a value, use quotes"
-            report.warn(key.mark if key.mark > mapping.mark else mapping.mark, message)
+            what = f"{key.text} has no colon, so it is a key without a value"
+            doubt = Doubt("empty-value", what, "give it a value, or use quotes if it is part of one")
+            report.add_doubt(max(key.mark, mapping.mark), doubt)
     if cut and is_followed:
         yield cut
 

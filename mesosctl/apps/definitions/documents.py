@@ -15,15 +15,15 @@ from typing import Any, NamedTuple
 import yaml
 
 from mesosctl.apps.definitions import ambiguities
-from mesosctl.apps.definitions.field_types import FieldPath
+from mesosctl.apps.definitions.field_types import FieldPath, may_be_meant_as_field
 from mesosctl.apps.definitions.json_tree import explain_json_error, parse_json
-from mesosctl.apps.definitions.report import FileReport
+from mesosctl.apps.definitions.report import Doubt, FileReport
 from mesosctl.apps.definitions.variables import (
     NO_VARIABLES,
     PLACEHOLDER_START,
     Variables,
     check_key,
-    check_shell_variable,
+    check_unfilled_text,
     fill_in,
 )
 from mesosctl.apps.definitions.yaml_tree import TAG_PREFIX, parse_yaml_documents
@@ -38,12 +38,13 @@ _YAML_TYPES = yaml.SafeLoader("")
 
 
 class DefinitionText(NamedTuple):
-    """The parsed JSON or YAML documents of a file, and the warnings about its text."""
+    """The parsed JSON or YAML documents of a file, and the doubts and warnings about its text."""
 
     documents: list[Any]
-    warnings: tuple[str, ...] = ()
-    hidden_definitions: tuple[str, ...] = ()
-    """See `FileReport.hidden_definitions`."""
+    warnings: tuple[str, ...]
+    doubts: tuple[Doubt, ...]
+    roots: list[Node]
+    """The node of each document."""
 
 
 def parse_text(text: str, name: str, variables: Variables = NO_VARIABLES) -> DefinitionText:
@@ -53,10 +54,11 @@ def parse_text(text: str, name: str, variables: Variables = NO_VARIABLES) -> Def
     """
     report = FileReport(text, name)
     converter = _Converter(report, variables)
-    documents = [converter.convert(root, (), "", as_text=False) for root in _parse_json_or_yaml(report)]
+    parsed = [(converter.convert(root, (), "", as_text=False), root) for root in _parse_json_or_yaml(report)]
     report.raise_errors()
-    documents = [document for document in documents if document is not None]
-    return DefinitionText(documents, report.list_warnings(), tuple(report.hidden_definitions))
+    documents = [document for document, _ in parsed if document is not None]
+    roots = [root for document, root in parsed if document is not None]
+    return DefinitionText(documents, report.list_warnings(), tuple(report.doubts), roots)
 
 
 def _parse_json_or_yaml(report: FileReport) -> list[Node]:
@@ -68,7 +70,7 @@ def _parse_json_or_yaml(report: FileReport) -> list[Node]:
     # JSON.
     if start.startswith(("{", "[", "//", "/*")):
         try:
-            return [parse_json(text, name)]
+            return [parse_json(report)]
         except json.JSONDecodeError as error:
             # YAML's flow style, such as {id: web}, also begins with a bracket. So report the JSON error only if the
             # text is unlikely to be YAML.
@@ -112,17 +114,31 @@ class _Converter:
         fields = {}
         for name, (key, value) in mapping.entries.items():
             if PLACEHOLDER_START in name:
-                check_key(key, self._variables, self._report)
+                check_key(key, self._report)
+            # Such a key only gives its anchors a place, as `x-defaults: &defaults` does.
+            if not as_text and self._holds_only_anchors(value, key) and not may_be_meant_as_field(name, path):
+                continue
             fields[name] = self.convert(value, (*path, name), f"{place}.{name}", as_text=as_text)
         return fields
+
+    def _holds_only_anchors(self, node: Node, key: Scalar) -> bool:
+        """Return whether a key's value has an anchor, or consists of values that have one."""
+        # An alias has the position of its anchor, which is above the key.
+        if node.mark <= key.mark:
+            return False
+        if self._report.text.startswith("&", self._report.find_offset(node.mark)):
+            return True
+        if isinstance(node, Scalar):
+            return False
+        children = node.items if isinstance(node, Sequence) else [value for _, value in node.written]
+        return bool(children) and all(self._holds_only_anchors(child, key) for child in children)
 
     def _convert_scalar(self, scalar: Scalar, path: FieldPath, place: str, *, as_text: bool) -> Any:
         if not scalar.text:
             ambiguities.check_empty_value(scalar, path, self._report, is_text=as_text)
         if PLACEHOLDER_START in scalar.text:
             return fill_in(scalar, path, self._variables, self._report)
-        if path[-1:] == ("id",):
-            check_shell_variable(scalar, self._report)
+        check_unfilled_text(scalar, path, self._report)
 
         kind = _resolve_type(scalar)
         if kind == "null":

@@ -5,6 +5,8 @@ from functools import cache
 lazy import msgspec.inspect as types
 
 lazy from mesosctl.apps.definitions.forms import get_form, list_alternatives
+lazy from mesosctl.shared.marathon_model.field_table import TABLES
+lazy from mesosctl.shared.marathon_model.mistakes.vocabulary import find_closest_name, find_equivalent
 
 FieldPath = tuple[str, ...]
 """The keys that lead from the top of a document to a value. List indexes are left out."""
@@ -21,6 +23,28 @@ def is_definition(path: FieldPath) -> bool:
 @cache
 def find_field_types(path: FieldPath) -> frozenset[type]:
     """Return which of `str`, `int`, `float` and `bool` the field accepts. The set is empty for an unknown field."""
+    scalar_types: dict[type, type] = {
+        types.StrType: str,
+        types.LiteralType: str,
+        types.IntType: int,
+        types.FloatType: float,
+        types.BoolType: bool,
+    }
+    return frozenset(scalar_types[type(found)] for found in _find_types(path) if type(found) in scalar_types)
+
+
+def may_be_meant_as_field(name: str, parent: FieldPath) -> bool:
+    """Return whether a key of the mapping at `parent` is a field, resembles one, or is another tool's word for one."""
+    owners = _find_types(parent)
+    if any(isinstance(owner, types.DictType) for owner in owners):
+        return True
+    names = {field.name for owner in owners if isinstance(owner, types.StructType) for field in owner.fields}
+    is_known = name in _WRAPPERS or any(name in path.split(".") for table in TABLES.values() for path in table)
+    return is_known or bool(find_closest_name(name, names) or find_equivalent("app", "", name))
+
+
+def _find_types(path: FieldPath) -> list[types.Type]:
+    """Return the types that a value may have at this path, in any kind of definition."""
 
     def unwrap(value_type: types.Type) -> list[types.Type]:
         """Return the alternatives of a type, with each list replaced by the alternatives of its items."""
@@ -44,12 +68,4 @@ def find_field_types(path: FieldPath) -> frozenset[type]:
             elif isinstance(candidate, types.StructType):
                 children += [field.type for field in candidate.fields if field.name == name]
         candidates = [alternative for child in children for alternative in unwrap(child)]
-
-    scalar_types: dict[type, type] = {
-        types.StrType: str,
-        types.LiteralType: str,
-        types.IntType: int,
-        types.FloatType: float,
-        types.BoolType: bool,
-    }
-    return frozenset(scalar_types[type(candidate)] for candidate in candidates if type(candidate) in scalar_types)
+    return candidates

@@ -14,7 +14,7 @@ pods and groups.
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
@@ -22,9 +22,12 @@ from mesosctl.apps.definitions.file_text import parse_file_content
 from mesosctl.apps.definitions.folders import list_files
 from mesosctl.apps.definitions.foreign import refuse_foreign
 from mesosctl.apps.definitions.limits import check_size
+from mesosctl.apps.definitions.places import Steps, find_key, find_node, resolve_pointer
+from mesosctl.apps.definitions.report import Doubt
 from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.errors import UsageError
+from mesosctl.settings.nodes import Node
 from mesosctl.settings.yaml_parser import MAX_SIZE
 lazy from mesosctl.shared.marathon_model import make_absolute
 
@@ -46,6 +49,17 @@ class Definition:
     """The JSON object. After `assign_id` or `with_own_id`, it has an absolute id and no read-only fields."""
     warnings: tuple[str, ...] = ()
     """Warnings about the text of the source file, each with its position."""
+    doubts: tuple[Doubt, ...] = ()
+    """The doubts about the text of the source file."""
+    node: Node | None = field(default=None, compare=False, repr=False)
+    """The definition as it is written in the file."""
+
+    def locate(self, pointer: str) -> str:
+        """Return the file, line and column of a field such as `/container/volumes(1)/mode`, or else only the file."""
+        for steps in resolve_pointer(self.body, pointer):
+            if steps and (mark := find_key(self.node, steps)):
+                return f"{self.source}:{mark.line}:{mark.column}"
+        return self.source
 
     @property
     def id(self) -> str:
@@ -80,7 +94,8 @@ class Definition:
         A group in the list has no contents, because its apps, pods and subgroups are separate items of the list. The
         group keeps an empty field `groups`, so that `kind` still recognizes it.
         """
-        return [replace(self, body=body) for body in _flatten_members(self.body, self.kind, ROOT)]
+        members = _flatten_members(self.body, self.kind, ROOT, ())
+        return [replace(self, body=body, node=find_node(self.node, *steps)) for body, steps in members]
 
     @property
     def apps(self) -> list[tuple[str, Json]]:
@@ -119,39 +134,40 @@ def read_all(sources: Sequence[str], variables: Variables = NO_VARIABLES, *, pru
         )
 
     warnings = tuple(f"{link}: {reason}, and is skipped" for link, reason in listing.skipped)
-    definitions = [definition for file in listing.files for definition in read(file, variables, prunes=prunes)]
+    definitions = [definition for file in listing.files for definition in read(file, variables)]
     return [replace(first, warnings=(*warnings, *first.warnings)) for first in definitions[:1]] + definitions[1:]
 
 
-def read(source: str, variables: Variables = NO_VARIABLES, *, prunes: bool = False) -> list[Definition]:
+def read(source: str, variables: Variables = NO_VARIABLES) -> list[Definition]:
     """Return the definitions in a file, or on standard input if `source` is `-`.
 
-    `variables` are the values of `--var`. With `prunes`, a repeated key that hides definitions is an error instead of a
-    warning. Ids are not checked or completed yet. Raises UsageError with the position of an error.
+    `variables` are the values of `--var`. Ids are not checked or completed yet. Raises UsageError with the position of
+    an error.
     """
     name = "standard input" if source == STDIN else source
     content = parse_file_content(_read_bytes(source, name), name, variables)
-    if prunes and content.hidden_definitions:
-        what = "this repeated key hides an earlier list of definitions, which --prune would destroy"
-        raise UsageError(what, where=content.hidden_definitions[0], fix="join the two lists")
 
-    bodies: list[Json] = []
-    for document in content.documents:
-        listed = document if isinstance(document, list) else [document]
-        for body in listed:
+    definitions = []
+    for document, root in zip(content.documents, content.roots, strict=True):
+        listed: list[tuple[Any, Steps]] = [(document, ())]
+        if isinstance(document, list):
+            listed = [(body, (index,)) for index, body in enumerate(document)]
+        for body, _ in listed:
             _check_group_contents(body, name)
-        for body in _extract_exported_definitions(document) or listed:
+
+        for body, steps in _extract_exported_definitions(document) or listed:
             if not isinstance(body, dict):
                 raise UsageError(
                     "contains something that is not a definition", where=name, fix="each must be an object"
                 )
             # Raise a helpful error if this is a Kubernetes manifest or a Compose file.
             refuse_foreign(body, name)
-            bodies.append(_unwrap_pod_status(body))
+            node = find_node(root, *steps, "spec") or find_node(root, *steps)
+            definitions.append(Definition(name, _unwrap_pod_status(body), content.warnings, content.doubts, node))
 
-    if not bodies:
+    if not definitions:
         raise UsageError("defines nothing", where=name)
-    return [Definition(name, body, content.warnings) for body in bodies]
+    return definitions
 
 
 def _read_bytes(source: str, name: str) -> bytes:
@@ -171,12 +187,12 @@ def _check_group_contents(body: object, name: str) -> None:
     """
     if not isinstance(body, dict) or "containers" in body:
         return
-    for field in GROUP_CONTENT_FIELDS:
-        members = body.get(field) or []
+    for key in GROUP_CONTENT_FIELDS:
+        members = body.get(key) or []
         if not isinstance(members, list) or not all(isinstance(member, dict | None) for member in members):
             owner = f" of {body['id']}" if "id" in body else ""
-            fix = f"write each as an item with its fields, as in `{field}: [{{id: web, …}}]`"
-            raise UsageError(f"`{field}`{owner} is not a list of definitions", where=name, fix=fix)
+            fix = f"write each as an item with its fields, as in `{key}: [{{id: web, …}}]`"
+            raise UsageError(f"`{key}`{owner} is not a list of definitions", where=name, fix=fix)
     for group in body.get("groups") or []:
         _check_group_contents(group, name)
 
@@ -242,20 +258,20 @@ def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
     return direct_apps + nested_apps
 
 
-def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
-    """Yield a definition and everything in it, as `Definition.members` describes. `base` is the parent's id."""
+def _flatten_members(body: Json, kind: Kind, base: str, steps: Steps) -> Iterator[tuple[Json, Steps]]:
+    """Yield each of `Definition.members` with the steps that lead to it. `base` is the parent's id."""
     id = make_absolute(str(body.get("id") or ""), base)
     if kind != "group":
         # `Definition.kind` recognizes a pod by `containers`, so add that field if a group's pod lacks it.
         pod_marker: Json = {"containers": []} if kind == "pod" else {}
-        yield {**pod_marker, **body, "id": id}
+        yield {**pod_marker, **body, "id": id}, steps
         return
 
     own_fields = {name: value for name, value in body.items() if name not in GROUP_CONTENT_FIELDS}
-    yield {**own_fields, "id": id, "groups": []}
+    yield {**own_fields, "id": id, "groups": []}, steps
     for name, member_kind in GROUP_CONTENT_FIELDS.items():
-        for member in _filter_objects(body.get(name)):
-            yield from _flatten_members(member, member_kind, id)
+        for index, member in enumerate(_filter_objects(body.get(name))):
+            yield from _flatten_members(member, member_kind, id, (*steps, name, index))
 
 
 def _strip_added_fields(body: Json, kind: Kind) -> Json:
@@ -282,22 +298,24 @@ def _unwrap_pod_status(body: Json) -> Json:
     return spec if isinstance(spec, dict) and "containers" in spec else body
 
 
-def _extract_exported_definitions(document: object) -> list[Json]:
-    """Return the definitions in an export, or [] if the document is not an export.
+def _extract_exported_definitions(document: object) -> list[tuple[Json, Steps]]:
+    """Return the definitions in an export with the steps that lead to them, or [] if the document is not an export.
 
     An export is the output of `app list`, `app show` or Marathon's API, such as `{"apps": [...]}`.
     """
     if not isinstance(document, dict) or "id" in document:
         return []
 
-    apps = _filter_objects(document.get("apps")) or _filter_objects([document.get("app")])
-    pod_statuses = _filter_objects(document.get("pods")) or _filter_objects([document.get("pod")])
-    pods = [_unwrap_pod_status(pod) for pod in pod_statuses]
-    if not all("version" in spec and "id" in spec for spec in (*apps, *pods)):
+    exported: list[tuple[Json, Steps]] = []
+    for kind in ("app", "pod"):
+        listed = enumerate(_filter_objects(document.get(f"{kind}s")))
+        exported += [(spec, (f"{kind}s", index)) for index, spec in listed]
+        exported += [(spec, (kind,)) for spec in _filter_objects([document.get(kind)])]
+    if not all(_unwrap_pod_status(spec).keys() >= {"id", "version"} for spec, _ in exported):
         # In an export, every app and pod has an id and a version, and here that is not so. The document must be a group
         # without an id of its own. The user will give the group's id with --id.
         return []
-    return [*(_strip_added_fields(app, "app") for app in apps), *(_strip_added_fields(pod, "pod") for pod in pods)]
+    return [(_strip_added_fields(spec, "app"), steps) for spec, steps in exported]
 
 
 def _filter_objects(value: object) -> list[Json]:

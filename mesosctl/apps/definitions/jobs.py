@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from mesosctl.apps.definitions.files import Definition
 from mesosctl.apps.definitions.job_from_app import is_written_like_app, suggest_job
+from mesosctl.apps.definitions.places import find_node
 from mesosctl.errors import UsageError
 
 _READ_ONLY_FIELDS = ("activeRuns", "history", "historySummary")
@@ -52,7 +53,7 @@ def _extract_jobs(definition: Definition) -> Iterator[Definition]:
     """
     listed = definition.body.get("jobs")
     bodies = listed if isinstance(listed, list) else [definition.body]
-    for body in bodies:
+    for index, body in enumerate(bodies):
         if isinstance(body, dict) and "run" not in body and is_written_like_app(body):
             raise UsageError(
                 "is written like an app, and not like a job", where=definition.source, fix=suggest_job(body)
@@ -61,4 +62,5 @@ def _extract_jobs(definition: Definition) -> Iterator[Definition]:
             fix = "see: mesosctl example job"
             raise UsageError("is not a job: it needs `id` and `run`", where=definition.source, fix=fix)
         writable = {name: value for name, value in body.items() if name not in _READ_ONLY_FIELDS}
-        yield replace(definition, body=writable | {"id": job_id(body["id"])})
+        node = find_node(definition.node, "jobs", index) or definition.node
+        yield replace(definition, body=writable | {"id": job_id(body["id"])}, node=node)

@@ -1,17 +1,27 @@
-"""Collects the errors and warnings about the text of one file with definitions."""
+"""Collects the errors, doubts and warnings about the text of one file with definitions."""
 
 from bisect import bisect_right
 from functools import cached_property
+from typing import Literal, NamedTuple
 
 from mesosctl.errors import UsageError
 from mesosctl.inventory.source import LINE_BREAK
 from mesosctl.settings.nodes import Mark
 from mesosctl.support.text import printable
 
-NO_POSITION = Mark(0, 0)
-"""The position of every node of a JSON file, because Python's JSON parser reports none."""
 _MAX_ERRORS = 10
 _MAX_WARNINGS = 50
+
+
+class Doubt(NamedTuple):
+    """A value that is probably not what its author meant. A command refuses it, unless `--accept` has its code."""
+
+    code: Literal["placeholder", "empty-value"]
+    message: str
+    """What is wrong, beginning with the file, the line and the column."""
+    fix: str
+    text: str = ""
+    """The value as it is sent, if a stored definition may have that value already."""
 
 
 class FileReport:
@@ -23,8 +33,7 @@ class FileReport:
     def __init__(self, text: str, name: str) -> None:
         self.text = text
         self.name = name
-        self.hidden_definitions: list[str] = []
-        """The places where a repeated key such as `apps` hides the definitions that its first occurrence lists."""
+        self.doubts: dict[Doubt, None] = {}
         self._errors: dict[tuple[Mark, str], str | None] = {}
         self._warnings: dict[tuple[Mark, str], None] = {}
 
@@ -56,6 +65,9 @@ class FileReport:
         if len(self._errors) >= _MAX_ERRORS:
             self.raise_errors()
 
+    def add_doubt(self, mark: Mark, doubt: Doubt) -> None:
+        self.doubts[doubt._replace(message=printable(f"{self.format_place(mark)}: {doubt.message}"))] = None
+
     def warn(self, mark: Mark, message: str) -> None:
         self._warnings[mark, message] = None
 
@@ -77,4 +89,4 @@ class FileReport:
         return tuple(warnings)
 
     def format_place(self, mark: Mark) -> str:
-        return self.name if mark == NO_POSITION else f"{self.name}:{mark.line}:{mark.column}"
+        return f"{self.name}:{mark.line}:{mark.column}"

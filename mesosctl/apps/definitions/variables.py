@@ -11,8 +11,9 @@ from collections.abc import Iterable, Mapping
 
 from mesosctl.apps.definitions.field_types import FieldPath, find_field_types
 from mesosctl.errors import UsageError
-lazy from mesosctl.apps.definitions.report import FileReport
+lazy from mesosctl.apps.definitions.report import Doubt, FileReport
 lazy from mesosctl.settings.nodes import Scalar
+lazy from mesosctl.shared.url_credentials import HIDDEN
 
 Variables = Mapping[str, str]
 NO_VARIABLES: Variables = frozendict()
@@ -20,6 +21,7 @@ PLACEHOLDER_START = "${var."
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_-]*"
 _PLACEHOLDER = re.compile(rf"\$\{{var\.({_NAME})\}}")
+_HIDDEN_VALUE = re.compile(r"^\*{4}( \(changed\))?$|://\*{4}@|\?\*{4}")
 _NUMBER = re.compile(r"-?(0|[1-9][0-9]{0,30})(\.[0-9]+)?([eE][-+]?[0-9]+)?")
 
 
@@ -41,22 +43,24 @@ def parse_variables(arguments: Iterable[str]) -> Variables:
 def fill_in(scalar: Scalar, path: FieldPath, variables: Variables, report: FileReport) -> str | float | bool:
     """Return a scalar's text with its placeholders replaced, or the number or boolean that the field needs.
 
-    Without any `variables`, the text stays as it is and gets a warning.
+    A placeholder that has no value stays as it is, and is reported.
     """
+    text = _PLACEHOLDER.sub(lambda placeholder: variables.get(placeholder[1], placeholder[0]), scalar.text)
+    if not _is_field(path):
+        return text
+
     names = _PLACEHOLDER.findall(scalar.text)
     if scalar.text.count(PLACEHOLDER_START) > len(names):
-        report.warn(scalar.mark, "`${var.` is left as it is, because it is not followed by just a name and `}`")
+        what = "`${var.` is not followed by just a name and `}`"
+        report.add_doubt(scalar.mark, Doubt("placeholder", what, "write it as in ${var.TAG}", text))
 
     undefined = [name for name in names if name not in variables]
     for name in undefined:
-        if variables:
-            report.add_error(scalar.mark, f"${{var.{name}}} is not defined", f"pass --var {name}=VALUE")
-        else:
-            report.warn(scalar.mark, f"${{var.{name}}} is left as it is; to fill it in, pass --var {name}=VALUE")
+        doubt = Doubt("placeholder", f"${{var.{name}}} is not defined", f"pass --var {name}=VALUE", text)
+        report.add_doubt(scalar.mark, doubt)
     if undefined or not names:
-        return scalar.text
+        return text
 
-    text = _PLACEHOLDER.sub(lambda placeholder: variables[placeholder[1]], scalar.text)
     empty_names = [name for name in names if not variables[name]]
     # An unset variable of the shell must not move `/${var.ENV}/web` into another group.
     if empty_names and path[-1:] == ("id",) and _count_id_parts(text) < _count_id_parts(scalar.text):
@@ -70,21 +74,27 @@ def fill_in(scalar: Scalar, path: FieldPath, variables: Variables, report: FileR
         return text
 
 
-def check_key(key: Scalar, variables: Variables, report: FileReport) -> None:
+def check_key(key: Scalar, report: FileReport) -> None:
     """Report a placeholder in a key, where it is never filled in."""
     if placeholder := _PLACEHOLDER.search(key.text):
-        message = f"{placeholder[0]} is in a key, but --var fills in only values"
-        if variables:
-            report.add_error(key.mark, message, "write the key out")
-        else:
-            report.warn(key.mark, message)
+        what = f"{placeholder[0]} is in a key, but --var fills in only values"
+        report.add_doubt(key.mark, Doubt("placeholder", what, "write the key out", key.text))
 
 
-def check_shell_variable(scalar: Scalar, report: FileReport) -> None:
-    """Warn of `${NAME}` in a value that no shell will ever expand, such as an id."""
-    if variable := re.search(rf"\$\{{({_NAME})\}}", scalar.text):
-        name = variable[1]
-        report.warn(scalar.mark, f"{variable[0]} is not filled in; write ${{var.{name}}}, and pass --var {name}=VALUE")
+def check_unfilled_text(scalar: Scalar, path: FieldPath, report: FileReport) -> None:
+    """Report text that stands for a value but is no `${var.NAME}`: `${NAME}` in an id, and a hidden value's stars."""
+    if path[-1:] == ("id",) and (variable := re.search(rf"\$\{{({_NAME})\}}", scalar.text)):
+        fix = f"write ${{var.{variable[1]}}}, and pass --var {variable[1]}=VALUE"
+        report.add_doubt(scalar.mark, Doubt("placeholder", f"{variable[0]} is not filled in", fix, scalar.text))
+    elif HIDDEN in scalar.text and _HIDDEN_VALUE.search(scalar.text) and _is_field(path):
+        what = f"{path[-1]} has {HIDDEN} in place of a value that mesosctl has hidden"
+        fix = "write the real value; `--output yaml` prints it if you may change the app"
+        report.add_doubt(scalar.mark, Doubt("placeholder", what, fix, scalar.text))
+
+
+def _is_field(path: FieldPath) -> bool:
+    """Return whether Marathon stores the text at this path, unlike that of a comment or of an export's status."""
+    return bool(find_field_types(path)) or "constraints" in path
 
 
 def _convert(text: str, field_types: frozenset[type]) -> str | float | bool:

@@ -5,12 +5,15 @@ Marathon for a dry run, whose result is a `Verdict`. The verdict's `refusals` al
 are settings that are probably wrong, and stop the command unless the user passes `--accept CODE`.
 """
 
+import copy
 from collections.abc import Callable, Collection, Sequence
-from typing import Literal
+from dataclasses import replace
+from typing import Any, Literal
 
 import msgspec
 
 from mesosctl.apps.definitions.files import Definition, Json, file_warnings
+from mesosctl.apps.definitions.places import resolve_pointer
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.diff import make_masked_diff
 from mesosctl.apps.operations import admission
@@ -18,7 +21,7 @@ from mesosctl.apps.operations.base import MarathonOperation, MarathonPlan
 from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import RefusedError
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus
-from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
+from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 
@@ -70,11 +73,20 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         # "schedules" asks Marathon to embed each job's schedules in the response.
         stored = {job.id: job for job in jobs.jobs("schedules")}
 
-        verdict = admission.fetch_verdict(connection, Change(jobs=tuple(job.body for job in self.definitions)))
-        valid = () if verdict.refusals else self.definitions
+        replaced = (extract_definition(stored[job.id]) for job in self.definitions if job.id in stored)
+        admission.refuse_doubts(self.definitions, replaced, self.accepted, command=self.command)
+
+        definitions = self.definitions
+        verdict = _fetch_verdict(connection, definitions)
+        unknown = [finding for finding in verdict.refusals if finding.code == Code.UNKNOWN_FIELD]
+        if unknown and Code.UNKNOWN_FIELD in self.accepted:
+            # Marathon ignores an app's unknown field, but refuses a job's.
+            definitions = [_drop_fields(job, unknown) for job in definitions]
+            verdict = admission.add_mistakes(_fetch_verdict(connection, definitions), unknown)
+        valid = () if verdict.refusals else definitions
         changes = tuple(_compare_job(jobs, job, stored.get(job.id)) for job in valid)
 
-        sources = {job.id: job.source for job in self.definitions}
+        sources = {job.id: job for job in self.definitions}
         refusal = admission.make_refusal_error(verdict, self.accepted, sources, command=self.command)
         # The check for Docker expects apps, so each job's `run` section is passed in place of an app's `container`.
         as_apps = ({"id": job.id, "container": job.body["run"]} for job in self.definitions)
@@ -134,6 +146,22 @@ class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemo
             JobClient(connection.marathon).destroy(removal.id, stop_runs=self.stop_runs)
             emit(removal)
         return plan.removals
+
+
+def _fetch_verdict(connection: ClusterConnection, jobs: Sequence[Definition]) -> Verdict:
+    return admission.fetch_verdict(connection, Change(jobs=tuple(job.body for job in jobs)))
+
+
+def _drop_fields(job: Definition, findings: Sequence[Finding]) -> Definition:
+    """Return a job without those of its fields that the findings are about."""
+    body = copy.deepcopy(job.body)
+    for finding in findings:
+        if finding.id == job.id and (steps := next(resolve_pointer(body, finding.field), None)):
+            owner: Any = body
+            for step in steps[:-1]:
+                owner = owner[step]
+            del owner[steps[-1]]
+    return replace(job, body=body)
 
 
 def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import field, replace
 from enum import StrEnum
 
+from mesosctl.apps.definitions.files import Definition
 from mesosctl.apps.inspection import deployments
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.diff import diff_update, list_differences
@@ -122,14 +123,14 @@ def add_verdict[AnyPlan: AppsPlan](
     *,
     command: str,
     accepted: Collection[str] = (),
-    sources: Mapping[str, str] | None = None,
+    sources: Mapping[str, Definition] | None = None,
     mistakes: Sequence[Finding] = (),
 ) -> AnyPlan:
     """Ask Marathon for a dry run of `change`, and return the plan with the resulting verdict.
 
     If the verdict forbids the change, the plan's `refusal` is set to the error that will stop the command. The other
     arguments shape that error. `command` is the user's command, and `accepted` has the codes given with `--accept`.
-    `sources` maps the id of each app or pod to the file with its definition. `mistakes` are those that the caller has
+    `sources` maps the id of each app or pod to its definition in a file. `mistakes` are those that the caller has
     found itself.
     """
     verdict = admission.add_mistakes(admission.fetch_verdict(connection, change), mistakes)

@@ -148,6 +148,9 @@ def complete_plan[AnyRelease: ReleasePlan](
     stop the command unless their codes are in `accepted`, the values of `--accept`. If the verdict forbids the release,
     the returned plan has the error in `refusal`, and has no waves.
     """
+    stored = (tree.present[member.id].body for member in tree.members if member.id in tree.present)
+    admission.refuse_doubts(tree.members, stored, accepted, command=command)
+
     pruned = tuple(change.id for change in plan.select_changes(ChangeKind.DESTROY))
     change = Change(
         groups=tuple(_select_groups_to_check(tree, plan.groups)),
@@ -156,7 +159,7 @@ def complete_plan[AnyRelease: ReleasePlan](
         removals=pruned,
         force=force,
     )
-    sources = {member.id: member.source for member in tree.members}
+    sources = {member.id: member for member in tree.members}
     plan = add_verdict(plan, connection, change, command=command, accepted=accepted, sources=sources)
     plan = replace(plan, verdict=_clear_unsent_consequences(plan.verdict, plan.select_changes(ChangeKind.NONE)))
     if plan.refusal:

@@ -14,7 +14,7 @@ from mesosctl.apps.definitions.files import Definition, Json, assign_id, define_
 from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.diff import format_old_and_new, list_differences, mask_secrets
-from mesosctl.apps.operations.admission import add_lost_field_warnings
+from mesosctl.apps.operations.admission import add_lost_fields, make_refusal_error
 from mesosctl.apps.operations.base import MarathonOperation
 from mesosctl.apps.operations.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.apps.operations.plans import ChangeKind, SpecChange, compare_specs
@@ -144,11 +144,14 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
             changes_to_validate=created,
         )
 
-        # The dry run did not cover the definitions that already exist and match. Check those locally, and add a warning
-        # for each field that Marathon ignores.
-        matching = [change.after for change in plan.select_changes(ChangeKind.NONE)]
-        refusal = plan.refusal or connection.find_docker_refusal(change.after for change in created)
-        return replace(plan, verdict=add_lost_field_warnings(matching, plan.verdict), refusal=refusal)
+        # The dry run did not cover the definitions that already exist and match.
+        verdict = add_lost_fields([change.after for change in plan.select_changes(ChangeKind.NONE)], plan.verdict)
+        refusal = (
+            plan.refusal
+            or make_refusal_error(verdict, self.accepted, tree.specs, command="app run")
+            or connection.find_docker_refusal(change.after for change in created)
+        )
+        return replace(plan, verdict=verdict, refusal=refusal)
 
     def apply(self, plan: ReleasePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the new apps and pods, and then also wait for the apps and pods that already existed."""

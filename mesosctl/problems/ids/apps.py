@@ -48,8 +48,23 @@ IDS = (
         "unknown-field",
         meaning="The definition has a field that Marathon does not know and would ignore. It may be misspelt, at the "
         "wrong level, or from Compose or Kubernetes, such as `replicas` for `instances`. The command exits with 64. "
-        "For a job it exits with 1, and `--accept` does not help, because Marathon rejects such a job.",
-        advice="Use the field that the message suggests. `mesosctl explain app` lists all fields.",
+        "For a job it exits with 1.",
+        advice="Use the field that the message suggests. `mesosctl explain app` lists all fields. To keep a field for "
+        "another program, begin its name with `_`.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "placeholder",
+        meaning="A placeholder would be deployed as literal text: a `${var.NAME}` that has no `--var`, or the `****` "
+        "that text output shows for a hidden value. The command exits with 64.",
+        advice="Pass `--var NAME=VALUE`, or write the real value.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "empty-value",
+        meaning="YAML reads a value as empty, because it begins with a character such as `#` or `&`. The command exits "
+        "with 64.",
+        advice='Put the value in quotes. If it is meant to be empty, write `""`.',
     ),
     declare(
         IdKind.MISTAKE,

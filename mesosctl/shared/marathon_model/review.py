@@ -12,7 +12,7 @@ mistake. To find out whether a problem is new, the checks run on both the old an
 
 That comparison is impossible for unknown and ignored fields. They are "lost": Marathon does not store them, so the old
 definition never has them. `check_lost_fields` finds such fields in the submitted JSON, and they count as new whenever
-the app changes. So applying an unchanged file again gives only a warning. A misspelt field is always a mistake.
+the app changes. So applying an unchanged file again gives only a warning. An unknown field is always a mistake.
 """
 
 from __future__ import annotations
@@ -209,10 +209,10 @@ class ChangeReview:
         """Record notices as mistakes or warnings, without comparing them with the notices of the old definition.
 
         The caller decides with `is_introduced` whether the problems count as new. An old problem is only a warning, but
-        a misspelt field is always a mistake.
+        an unknown field is always a mistake.
         """
         for notice in islice(notices, MAX_FINDINGS):
-            counts_as_mistake = notice.is_mistake and (is_introduced or notice.is_typo)
+            counts_as_mistake = notice.is_mistake and (is_introduced or notice.code is Code.UNKNOWN_FIELD)
             findings = self._mistakes if counts_as_mistake else self.warnings
             findings.append(notice.to_finding(id))
 

@@ -73,8 +73,8 @@ either works as described above, or is listed below.
 
 - Marathon answers a refused field with the status 422, unless the field is empty or `false`.
 - A definition that is already stored keeps what it has, so it can still be scaled, restarted and rolled back.
-- `mesosctl app` refuses a misspelt field, and warns of any other unknown one. Over HTTP, an unknown field of an app or
-  a pod is ignored, and reported in a `Warning` header and in the log. An unknown field of a job is always refused.
+- mesosctl refuses an unknown field, unless it only holds YAML anchors. Over HTTP, an unknown field of an app or a pod
+  is ignored, and reported in a `Warning` header and in the log. That of a job is refused.
 - Fields whose names begin with `_`, `#`, `/` or `$` are comments.
 - `portDefinitions` and `requirePorts` apply only to the host's network, and `container.portMappings` only to other
   networks. As in Mesosphere's Marathon, those that do not fit the network are removed.

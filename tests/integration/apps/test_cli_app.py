@@ -276,9 +276,8 @@ def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None
     assert " crashed | no config\n" in cli("logs", "shop")
     assert cli("apply", "-", given=good).startswith("/shop is unchanged\n")
     for command in ("apply", "run"):
-        told = cli(command, "-", given=good | {"replicas": 3})
-        assert "! /shop is " in told
-        assert "/replicas has no effect; did you mean instances?" in told
+        told = cli(command, "-", given=good | {"replicas": 3}, code=ExitCode.USAGE)
+        assert "did you mean instances?" in told
     crash_row = next(line for line in cli("history", "shop").splitlines() if "instance crashed" in line)
     assert "no config" in cli("logs", "shop", "--instance", crash_row.partition("instance crashed")[0].split()[-1])
     versions = json.loads(cli("history", "shop", "-o", "json"))["versions"]

@@ -54,6 +54,7 @@ async def changes_to_validate(api: Api, login: str, change: Change) -> Verdict:
     ("definition", "code", "field", "advice"),
     [
         (web(replicas=3), "unknown-field", "/replicas", "instances"),
+        (web(team="shop"), "unknown-field", "/team", "as a comment"),
         (web(replicas=0), "unknown-field", "/replicas", "instances"),
         (web(memory=64), "unknown-field", "/memory", "mem"),
         (web(image="redis"), "unknown-field", "/image", "container.docker.image"),
@@ -150,7 +151,7 @@ def test_a_value_in_another_tools_form_is_refused_with_ours(definition: Json, fi
         (web({"volumes": [mount("a.conf", "RO")]}, fetch=[{"uri": "https://example.com/a.conf"}]), []),
         (web(ports=[10000], portDefinitions=[{"port": 10000}]), []),  # as Marathon 1.4 exports it
         (web(env={"SCRIPT": "echo ${GREETING} twice"}), []),
-        (web(team="shop"), ["/team"]),
+        (web() | {"team": None}, ["/team"]),
         (web(replicas=1, restart="always"), ["/replicas", "/restart"]),
         (web(dependencies=["/later"]), ["/dependencies"]),
         (web(env={"SERVER_PORT": "${PORT0}"}), ["/env(SERVER_PORT)"]),
@@ -164,11 +165,11 @@ def test_what_changes_nothing_is_at_most_a_warning(definition: Json, warned: lis
 
 
 def test_only_a_mistake_that_the_change_introduces_is_held_against_it() -> None:
-    wrong = web({"volumes": [mount("nothing")]}, replicas=2)
+    wrong = web({"volumes": [mount("nothing")]}, portDefinitions=[{"port": 80, "labels": {"a": "b"}}])
     stored = app_json(parse_app(wrong))
     unchanged, upgraded = previewed(wrong, stored), previewed(wrong | {"cpus": 2}, stored)
     assert (unchanged.mistakes, len(unchanged.warnings), unchanged.consequences[0].action) == ((), 2, "none")
-    assert [mistake.field for mistake in upgraded.mistakes] == ["/replicas"]
+    assert [mistake.field for mistake in upgraded.mistakes] == ["/portDefinitions(0)/labels"]
 
 
 def test_a_volume_that_grows_and_moves_is_neither_created_nor_released() -> None:

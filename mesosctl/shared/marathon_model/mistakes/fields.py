@@ -55,11 +55,7 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
 
 
 def check_argument_names(kind: Kind, raw: Json) -> Iterator[Notice]:
-    """Yield a mistake for each unknown name in `raw`, which has the fields that the user typed on the command line.
-
-    A file may carry fields for other programs, so some unknown fields are only warnings there. An argument has no other
-    purpose than to change the definition.
-    """
+    """Yield a mistake for each unknown name in `raw`, which has the fields that the user typed on the command line."""
     variables = "environment" if kind == "pod" else "env"
     for field in find_unknown_fields(kind, raw):
         notice = _make_unknown_field_notice(kind, field, None)
@@ -76,9 +72,8 @@ def check_argument_names(kind: Kind, raw: Json) -> Iterator[Notice]:
 def _make_unknown_field_notice(kind: Kind, field: UnknownField, spec: RunSpec | None) -> Notice:
     """Return the notice for an unknown field, with a suggestion of what was meant.
 
-    A misspelt field is a probable mistake. So is a field that is misplaced, or that comes from Docker Compose or
-    Kubernetes. Such a field is only a warning if it asks for what Marathon does anyway, as `restart: always` does. A
-    name that resembles nothing known is also only a warning.
+    The field is a probable mistake, unless it is null, or is another tool's way to ask for what Marathon does anyway,
+    as `restart: always` is.
     """
     # `find_equivalent` looks up Marathon's counterpart of a misplaced field or of another tool's field. `field.within`
     # is the path of the enclosing object, and `field.siblings` are the names that are valid in that object.
@@ -88,17 +83,13 @@ def _make_unknown_field_notice(kind: Kind, field: UnknownField, spec: RunSpec | 
         # periodSeconds looks like gracePeriodSeconds, but means intervalSeconds.
         if equivalent and equivalent.field and equivalent.field in field.siblings:
             suggestion = equivalent.field
-        return Notice(
-            Code.UNKNOWN_FIELD,
-            field.pointer,
-            _UNKNOWN_FIELD_MESSAGE,
-            did_you_mean(suggestion, ""),
-            suggestion,
-            is_typo=True,
-        )
+        fix = did_you_mean(suggestion, "")
+        return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN_FIELD_MESSAGE, fix, suggestion)
 
-    if equivalent is None:
+    if equivalent is None and field.value is None:
         return Notice(Code.NO_EFFECT, field.pointer, _IGNORED_FIELD_MESSAGE, _REMOVE_FIELD_ADVICE)
+    if equivalent is None:
+        return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN_FIELD_MESSAGE, _REMOVE_FIELD_ADVICE)
     if _asks_for_default_behaviour(field, spec):
         return Notice(Code.NO_EFFECT, field.pointer, _IGNORED_FIELD_MESSAGE, equivalent.advice, equivalent.field)
     return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN_FIELD_MESSAGE, equivalent.advice, equivalent.field)

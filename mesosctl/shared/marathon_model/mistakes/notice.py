@@ -24,12 +24,6 @@ class Notice(NamedTuple):
     """Advice for the user, such as "did you mean mem?"."""
     suggestion: str | None = None
     """The name or value that was probably meant."""
-    is_typo: bool = False
-    """Whether the field is misspelt.
-
-    A misspelt field counts as a mistake even in an unchanged file, because no release of mesosctl has ever accepted
-    such a field.
-    """
 
     @property
     def is_mistake(self) -> bool:

@@ -67,19 +67,6 @@ def test_a_common_slip_of_syntax_has_its_fix(tmp_path: Path, name: str, text: st
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "place"),
-    [
-        ("app.yaml", "id: web\nenv: {A: 1}\ncmd: x\nenv: {B: 2}", "app.yaml:4:1"),
-        ("app.json", '{"id": "web", "//": 1, "//": 2, "env": {"A": 1}, "env": {"B": 2}}', "app.json"),
-    ],
-)
-def test_a_key_that_hides_an_earlier_one_has_a_warning(tmp_path: Path, name: str, text: str, place: str) -> None:
-    [app] = loaded(tmp_path, text.encode(), name)
-    assert app.warnings == (f"{tmp_path / place}: env is given twice, and only the last one counts",)
-    assert app.body["env"] == {"B": "2"}
-
-
-@pytest.mark.parametrize(
     ("text", "said"),
     [
         ("version: '3'\nservices: {web: {image: nginx}}", "is a Compose file"),

@@ -48,10 +48,10 @@ def split_template(template: str) -> tuple[str, str]:
 
 
 def read_value(text: str, path: tuple, variables: dict | None = None) -> tuple[object, tuple[str, ...]]:
-    [value], warnings, _ = parse_text(text, "f.yaml", variables or {})
+    [value], warnings, doubts, _ = parse_text(text, "f.yaml", variables or {})
     for part in path:
         value = value[part]
-    return value, warnings
+    return value, (*warnings, *(doubt.message for doubt in doubts))
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -132,6 +132,7 @@ def test_trailing_comments_null_and_aliases_keep_their_meaning() -> None:
           docker: {image: *list},
         }
     """
-    [app], warnings, _ = parse_text(text, "f.yaml")
+    [app], warnings, doubts, _ = parse_text(text, "f.yaml")
+    assert doubts == ()
     assert app["env"] == {"MODE": "0755", "LIST": "a,b", "A": "abc", "B": None, "C": None, "D": "a,b", "E": ""}
     assert (app["labels"], app["container"], warnings) == (None, {"type": "DOCKER", "docker": {"image": "a,b"}}, ())

@@ -23,8 +23,8 @@ ROOT = Path(__file__).parents[4]
 
 
 def parse(text: str, **variables: str) -> dict:
-    [document], warnings, _ = parse_text(text, "f.yaml", variables)
-    assert warnings == ()
+    [document], warnings, doubts, _ = parse_text(text, "f.yaml", variables)
+    assert (warnings, doubts) == ((), ())
     return document
 
 
@@ -47,6 +47,11 @@ class TestAmbiguities:
             ("id: db\ncmd: x\nid: web", 3, ": ---"),
             ("id: g\napps:\n- id: db\n  id: web", 4, "- id: web"),
             ('{"id": "db",\n"id": "web"}', 2, '[{"id": "db", …}, {"id": "web", …}]'),
+            ("labels: {A: b}\ncmd: x\nlabels: {C: d}", 3, "labels is given twice, first in line 1"),
+            ("id: g\napps: [{id: db}]\napps: [{id: web}]", 3, "join the two"),
+            ("containers:\n- environment: {_JAVA: a, _JAVA: b}", 2, "_JAVA is given twice"),
+            ('{"run": {"cmd": "a\\"[",\n  "mem": -1e3, "cmd": "b"}}', 2, "2:16: cmd is given twice"),
+            ("args: [--tables, users,orders]", 1, "1:18: a comma separates two items of args"),
             ("mem: 0100", 1, "write mem: 100,"),
             ("apps:\n- instances: 010", 2, "write instances: 10,"),
             ("containers:\n- resources: {mem: 0100}", 2, "write mem: 100,"),
@@ -75,6 +80,12 @@ class TestAmbiguities:
         ("text", "expected"),
         [
             ("instances: 07\ncpus: 00.5\nmem: 0x40", {"instances": 7, "cpus": 0.5, "mem": 64}),
+            ("env: {A: b}\nenv:\n  A: b", {"env": {"A": "b"}}),
+            ('{"//": "a", "//": "${var.X}", "_": 1, "_": 2}', {"//": "${var.X}", "_": 2}),
+            ("x-base: &base {mem: 1}\n<<: *base", {"mem": 1}),
+            ("run:\n  shared: {a: &a x, b: [&b y]}\n  args: [*a, *b]", {"run": {"args": ["x", "y"]}}),
+            ("enviroment: &a {}\nenv: &b {A: &c d}\nother: *a", {"enviroment": {}, "env": {"A": "d"}, "other": {}}),
+            ("lastTaskFailure: {message: 'http://****@h'}", {"lastTaskFailure": {"message": "http://****@h"}}),
             ("id: 404", {"id": "404"}),
             ("id: 1.10", {"id": "1.10"}),
             ("env:\n  SEP: =", {"env": {"SEP": "="}}),
@@ -89,19 +100,23 @@ class TestAmbiguities:
         assert parse(text) == expected
 
     @pytest.mark.parametrize(
-        ("text", "warning"),
+        ("text", "code", "message"),
         [
-            ("id: a\nid: /a", "2:1: id is given twice"),
-            ("env: {id: a, id: b}", "1:14: id is given twice"),
-            ("env:\n  K: #ff0000", 'K is empty, because # begins a comment; if that is its value, write K: "#ff0000"'),
-            ("env:\n  L: &Xy12abc", "2:6: L is empty, because & begins an anchor"),
-            ("env: {DEBUG, A: b}", "1:7: DEBUG has no colon"),
-            ("args: [--tables, users,orders]", "1:18: a comma separates two items of args"),
+            ("env:\n  PGPASS: #hunter2", "empty-value", "2:11: PGPASS is empty, because # begins a comment"),
+            ("env:\n  L: &hunter2", "empty-value", "2:6: L is empty, because & begins an anchor"),
+            ("env: {DEBUG, A: b}", "empty-value", "1:7: DEBUG has no colon"),
+            ("id: a\ncmd: ${var.TGA}", "placeholder", "2:6: ${var.TGA} is not defined"),
+            ('{"constraints": [["a", "IS",\n "${var.H}"]]}', "placeholder", "2:2: ${var.H} is not defined"),
+            ("cmd: ${var.X:-1}", "placeholder", "1:6: `${var.` is not followed"),
+            ("env:\n  ${var.X}: a", "placeholder", "2:3: ${var.X} is in a key"),
+            ("id: /${APP}\ncmd: echo ${HOME}", "placeholder", "1:5: ${APP} is not filled in"),
+            ("env: {A: '****'}", "placeholder", "1:10: A has **** in place of a value"),
         ],
     )
-    def test_what_may_be_meant_has_a_warning(self, text: str, warning: str) -> None:
-        [found] = parse_text(text, "f.yaml").warnings
-        assert warning in found
+    def test_what_may_be_meant_is_a_doubt(self, text: str, code: str, message: str) -> None:
+        [doubt] = parse_text(text, "f.yaml").doubts
+        assert (doubt.code, doubt.message.startswith(f"f.yaml:{message}")) == (code, True), doubt
+        assert "hunter2" not in str(doubt)
 
     def test_the_manual_and_the_examples_are_read_as_written(self) -> None:
         pages = [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.md")]
@@ -113,7 +128,8 @@ class TestAmbiguities:
         assert len(texts) > 50
         for file, text in texts:
             variables = dict.fromkeys(re.findall(r"\$\{var\.(\w+)\}", text), "1")
-            assert parse_text(text, str(file), variables).warnings == (), text
+            content = parse_text(text, str(file), variables)
+            assert (content.warnings, content.doubts) == ((), ()), text
 
 
 class TestLimits:
@@ -166,12 +182,6 @@ class TestFolders:
         [warning] = file_warnings(definitions)
         assert ([app.id for app in definitions], "data: is a link" in warning) == (["up", "web"], True)
         with pytest.raises(UsageError, match=r"data: is a link.*--prune"):
-            read_all([str(deploy)], prunes=True)
-
-    def test_a_hidden_list_of_apps_prevents_pruning(self, deploy: Path) -> None:
-        (deploy / "group.yaml").write_text("id: g\napps: [{id: db}]\nid: g\napps: [{id: web}]")
-        assert "apps is given twice" in file_warnings(read_all([str(deploy)]))[-1]
-        with pytest.raises(UsageError, match=r"group\.yaml:4:1: .*--prune"):
             read_all([str(deploy)], prunes=True)
 
     def test_an_unreadable_subfolder_is_refused(self, deploy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -228,25 +238,15 @@ class TestVariables:
     @pytest.mark.parametrize(
         ("text", "value", "message"),
         [
-            ("id: a\ncmd: ${var.TGA}", "1", "f.yaml:2:6: ${var.TGA} is not defined"),
             ("instances: ${var.X}", "010", "must be a number"),
             ("instances: ${var.X}", "", "must be a number"),
             ("mem: ${var.X}", "1e999", "must be a number"),
             ("requirePorts: ${var.X}", "1", "must be true or false"),
             ("id: /${var.X}/web", "", "leaves a gap in the id"),
-            ("env:\n  ${var.X}: a", "A", "is in a key"),
         ],
     )
     def test_mistakes(self, text: str, value: str, message: str) -> None:
         assert message in refusal(text, X=value)
-
-    def test_without_variables_the_text_stays_and_has_a_warning(self) -> None:
-        [app], [warning], _ = parse_text("cmd: echo ${var.X}", "f.yaml")
-        assert (app, "f.yaml:1:6: ${var.X} is left as it is" in warning) == ({"cmd": "echo ${var.X}"}, True)
-
-    def test_a_variable_of_the_shell_gets_a_warning_only_in_an_id(self) -> None:
-        _, [warning], _ = parse_text("id: /${APP}\ncmd: echo ${HOME}", "f.yaml")
-        assert "write ${var.APP}, and pass --var APP=VALUE" in warning
 
     def test_arguments(self) -> None:
         assert parse_variables(["A=1", "A=b=c", "EMPTY="]) == {"A": "b=c", "EMPTY": ""}
@@ -308,4 +308,4 @@ def test_an_unknown_field_reads_alike_for_apps_and_jobs() -> None:
     for_app = make_refusal_error(Verdict(mistakes=(finding,)), command="app apply")
     for_job = make_refusal_error(Verdict(refusals=(finding,)), command="job apply")
     assert (for_app.exit_code, for_job.exit_code) == (ExitCode.USAGE, ExitCode.FAILED)
-    assert str(for_app).splitlines()[:-1] == str(for_job).splitlines()
+    assert str(for_app).splitlines()[:-1] == str(for_job).splitlines()[:-1]

@@ -173,6 +173,20 @@ def test_options_that_do_not_fit_together_are_refused(words: str) -> None:
     assert (ended.value.code, server.requests) == (ExitCode.USAGE, [])
 
 
+def test_a_half_read_job_is_refused_unless_accepted_and_its_values_stay_hidden(run: Run, cli: Cli) -> None:
+    async def test(api: Api) -> None:
+        Path("j.yaml").write_text("id: j\nrun:\n  cmd: ${var.X}\n  cpus: 1\n  mem: 32\n  owner: a\n  env: {A: canary}")
+        assert "j.yaml:3:8: ${var.X} is not defined" in (await cli(api, "job apply j.yaml")).err
+        assert "j.yaml:6:3: j: /run/owner" in (await cli(api, "job apply j.yaml --accept placeholder")).err
+        assert (await cli(api, "job apply j.yaml --accept placeholder --accept unknown-field")).code == ExitCode.OK
+        assert "{A: '****'}" in (await cli(api, "job show j")).out
+
+        Path("j.yaml").write_text((await cli(api, "job show j -o yaml")).out)
+        assert (await cli(api, "job apply j.yaml"))[:2] == (0, "j is unchanged\n")
+
+    run(test)
+
+
 def test_stop_ends_one_run_or_all_and_show_prints_what_apply_accepts(run: Run, cli: Cli) -> None:
     async def test(api: Api) -> None:
         await create(api, job(timeoutSeconds=60) | {"schedules": [{"id": "rare", "cron": "0 0 29 2 *"}]})

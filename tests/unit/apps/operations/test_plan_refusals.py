@@ -1,18 +1,20 @@
 """What stops a plan for reasons that Marathon cannot know: a mistyped argument, a missing Docker, a doubtful `-f`."""
 
+import re
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from mesosctl.apps.definitions.files import Definition
+from mesosctl.apps.definitions.files import Definition, load
 from mesosctl.apps.inspection import deployments
 from mesosctl.apps.inspection.connection import ClusterConnection, MarathonSelection
 from mesosctl.apps.operations.apply import ApplyApps
 from mesosctl.apps.operations.run import RunApps
 from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.apps.operations.update import UpdateApp, UpdatePlan
-from mesosctl.errors import ExitCode, UsageError
+from mesosctl.cli.screen import format_yaml
+from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.shared.marathon_model import app_json, parse_app
 from tests.unit.apps.stored_apps import Stored
 
@@ -85,11 +87,52 @@ def test_an_index_in_brackets_is_not_taken_for_a_file(connection):
         plan_update(connection, "healthChecks[0].path=/")
 
 
-def test_an_unknown_field_in_a_file_is_still_only_a_warning(connection, tmp_path):
-    (tmp_path / "web.yaml").write_text("id: /web\ncmd: serve\nowner: shop\n")
-    plan = plan_update(connection, str(tmp_path / "web.yaml"), "mem=64")
-    assert plan.refusal is None
-    assert "/owner" in [warning.field for warning in plan.verdict.warnings]
+def find_refusal(connection, operation, file, **options):
+    """Return the error that stops `app apply`, `app run` or `app update` of a file, or None."""
+    try:
+        if operation is UpdateApp:
+            return plan_update(connection, str(file), **options).refusal
+        return operation(definitions=load([str(file)]), options=WaitOptions(), **options).plan(connection).refusal
+    except RefusedError as error:
+        return error
+
+
+@pytest.mark.parametrize("operation", [ApplyApps, RunApps, UpdateApp])
+@pytest.mark.parametrize(
+    ("line", "place", "code"),
+    [("autoscale: {min: 2}", "3:1", "unknown-field"), ("user: #root", "3:7", "empty-value")],
+)
+def test_a_half_read_file_is_refused_unless_accepted(connection, tmp_path, operation, line, place, code):
+    file = tmp_path / "web.yaml"
+    file.write_text(f"id: /web\ncmd: serve\n{line}\n")
+    refusal = find_refusal(connection, operation, file)
+    assert refusal.exit_code == ExitCode.USAGE
+    assert re.search(rf"(?s)web\.yaml:{place}: .*--accept {code}", str(refusal))
+    assert find_refusal(connection, operation, file, accepted=[code]) is None
+
+
+def test_each_unknown_field_of_a_group_has_its_own_place(connection, tmp_path):
+    lines = [
+        '[{"id": "/g",',
+        '"owner": 1, "groups": [{"id": "h", "apps": [{"id": "a", "cmd": "x"}, {"id": "b", "cmd": "x", "fetch": [{',
+        ' "owner": 1, "uri": "http://h/a"}]}]}], "pods": [{"id": "p", "containers": [{"name": "c",',
+        '  "owner": 1, "exec": {"command": {"shell": "x"}}, "resources": {"cpus": 1, "mem": 32}}]}]}]',
+    ]
+    (tmp_path / "g.json").write_text("\n".join(lines))
+    places = re.findall(r"g\.json:(\S+): (\S+):", str(find_refusal(connection, ApplyApps, tmp_path / "g.json")))
+    assert places == [("2:1", "/g"), ("3:2", "/g/h/b"), ("4:3", "/g/p")]
+
+
+@pytest.mark.parametrize("operation", [ApplyApps, UpdateApp])
+def test_what_marathon_has_stored_can_be_applied_again(connection, tmp_path, operation):
+    stored = app_json(parse_app(WEB | {"env": {"DB": "${var.DB}", "EMPTY": ""}})) | {"version": "1", "fork": {"a": 1}}
+    connection.marathon = Stored(stored)
+    file = tmp_path / "export.yaml"
+    file.write_text(format_yaml({"app": stored | {"mem": 256}, "queue": None}))
+    assert find_refusal(connection, operation, file) is None
+
+    file.write_text(file.read_text().replace("var.DB", "var.OTHER"))
+    assert "--accept placeholder" in str(find_refusal(connection, operation, file))
 
 
 @pytest.mark.parametrize("operation", [ApplyApps, RunApps])
