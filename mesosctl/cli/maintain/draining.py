@@ -11,9 +11,7 @@ import click
 from mesosctl.apps.operations.drain_plan import Move, Moves
 from mesosctl.cli.common import dry_run_option, mark_default_timeout, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.questions import has_terminal
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.errors import UsageError
 from mesosctl.operations.agents.drain import TIMEOUT
 
 host_options = run_options_without("limit", "timeout", "output")
@@ -24,8 +22,8 @@ The commands that drain an agent either do not support these three options, or d
 keep_stopped_option = click.option(
     "--keep-stopped/--start-empty",
     default=None,
-    help="Keep an instance whose volume was on a lost host stopped until it is restored, or start it with an empty "
-    "volume. The default is --keep-stopped on a terminal, and --start-empty with --yes.",
+    help="Keep an instance that loses its volume stopped until it is restored, or start it with an empty volume. The "
+    "default is --keep-stopped, except with --delete-volumes.",
 )
 timeout_option = click.option(
     "--timeout",
@@ -36,15 +34,6 @@ timeout_option = click.option(
     metavar="SECONDS",
     help="How long to wait each time for an app's new instances, for running jobs, or for a host to reboot.",
 )
-
-
-def decide_keeps_stopped(choice: bool | None, *, yes: bool, is_lost: bool = True) -> bool:
-    """Return the value of `keep_stopped_option`. Scripts must ask for it, because they expect their apps to start."""
-    if choice and not is_lost:
-        raise UsageError("--keep-stopped is only for a lost host", fix="use it with --force, without --delete-volumes")
-    if choice is None:
-        return is_lost and has_terminal() and not yes
-    return choice
 
 
 def departure_options[Function: Callable[..., Any]](host: str) -> Callable[[Function], Function]:

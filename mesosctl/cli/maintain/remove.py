@@ -16,7 +16,7 @@ from mesosctl.cli.common import RunOptions, accept_downgrade_option, complete_ho
 from mesosctl.cli.connection import open_host_session
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
-from mesosctl.cli.maintain.draining import decide_keeps_stopped, departure_options
+from mesosctl.cli.maintain.draining import departure_options
 from mesosctl.cli.output.transfer import show_transfer_progress
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
@@ -50,7 +50,7 @@ def remove(
     that server leaves the ensemble.
 
     Everything that mesosctl installed on HOST is then deleted, including all data and logs. Only the data of volumes
-    that cannot move are left there. Finally, HOST is deleted from the inventory.
+    that cannot move are left there, and their instances stay stopped. Finally, HOST is deleted from the inventory.
 
     If the command is interrupted, run it again. If HOST is lost for good, switch it off and pass --force.
 
@@ -68,7 +68,7 @@ def remove(
         force=force,
         timeout=timeout,
         delete_volumes=delete_volumes,
-        keeps_stopped=decide_keeps_stopped(keep_stopped, yes=yes, is_lost=force and not delete_volumes),
+        keep_stopped=keep_stopped,
         meter=show_transfer_progress,
         inventory=inventory,
     )
@@ -117,7 +117,7 @@ def replace(
         force=force,
         timeout=timeout,
         delete_volumes=delete_volumes,
-        keeps_stopped=decide_keeps_stopped(keep_stopped, yes=yes, is_lost=force and not delete_volumes),
+        keep_stopped=keep_stopped,
         meter=show_transfer_progress,
         inventory=inventory,
     )

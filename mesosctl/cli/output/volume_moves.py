@@ -81,14 +81,12 @@ def _format_loss(plan: Departure, loss: VolumeLoss) -> str:
     fate = f"cannot move, because {loss.reason}" if loss.reason else "will be given up"
     if plan.keeps_stopped:
         result = "Its instance will stay stopped until you restore it; other instances keep running"
-    elif loss.cause is LossCause.PINNED:
-        # PINNED means that the app's constraints allow no other agent. The first line of the message lists those
-        # constraints.
-        result = "The app will not start until an agent meets them. Change them first, and the volume can move"
-    elif loss.cause is LossCause.NO_ROOM:
-        result = "The app will start with an empty one once an agent suits it. Add one first, and the volume can move"
     else:
-        result = "The app will start with an empty one"
+        result = "The app will start with an empty one, once an agent suits it"
+    if loss.cause is LossCause.PINNED:
+        result += ". To move the volume instead, first change the constraints"
+    elif loss.cause is LossCause.NO_ROOM:
+        result += ". To move the volume instead, first add an agent"
     return f"  {printable(loss.app)}: its volume on {host} {click.style(printable(fate), fg='red')}\n    {result}"
 
 

@@ -16,7 +16,7 @@ from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
 from mesosctl.cli.envelope import reporting_errors, with_output_document
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.maintain.draining import decide_keeps_stopped, keep_stopped_option
+from mesosctl.cli.maintain.draining import keep_stopped_option
 from mesosctl.cli.output.orphaned_workloads import build_losses_document, format_losses
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
@@ -79,7 +79,7 @@ def quorum(
     # The constructor raises an error if the hosts are not valid. `reporting_errors` adds the given fields to that error
     # in the JSON output.
     with reporting_errors(lambda: {"cluster": session.cluster.name, "lost_hosts": list(hosts)}):
-        operation = RecoverQuorum(session.cluster, hosts, keeps_stopped=decide_keeps_stopped(keep_stopped, yes=yes))
+        operation = RecoverQuorum(session.cluster, hosts, keeps_stopped=keep_stopped is not False)
     return session.perform(operation, RebuildView(session, hosts), yes=yes, dry_run=dry_run, accepted=accept)
 
 

@@ -113,12 +113,10 @@ def _format_advice(host: str, apps: Sequence[str] | None) -> str:
     opening = "start the host, or repair its network. If it is permanently lost, switch it off"
     remove = f"mesosctl remove {host} --force"
     if apps is None:
-        return (
-            f"{opening} and run `{remove} --keep-stopped`. Then restore from a backup any app that had a volume on it"
-        )
+        return f"{opening} and run `{remove}`. Then restore from a backup any app that had a volume on it"
     if not apps:
         return f"{opening} and run `{remove}`"
     return (
-        f"{opening} and run `{remove} --keep-stopped`. Then restore the apps that had volumes on it "
+        f"{opening} and run `{remove}`. Then restore the apps that had volumes on it "
         f"({list_some(apps, 'in all')}) from a backup: `{format_restore_command(apps, are_held=True)}`"
     )

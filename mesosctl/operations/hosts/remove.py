@@ -114,7 +114,8 @@ class Remove(Operation[Departure, Outcome]):
     force: bool = False
     timeout: float = TIMEOUT
     delete_volumes: bool = False
-    keeps_stopped: bool = False
+    keep_stopped: bool | None = None
+    """None if the operator has chosen neither `--keep-stopped` nor `--start-empty`."""
     meter: Meter = show_no_progress
     """Reports the progress of copying a volume."""
     inventory: bytes | None = None
@@ -136,20 +137,24 @@ class Remove(Operation[Departure, Outcome]):
         plan = plan_departure(
             context, self.host, force=self.force, delete_volumes=self.delete_volumes, inventory=self.inventory
         )
-        return self.add_lost_host(plan, context) if self.force else plan
+        return self.add_lost_host(plan, context) if self.force else self.add_holds(plan, context)
+
+    def add_holds(self, plan: Departure, context: ClusterReader) -> Departure:
+        """Return the plan with `keeps_stopped` decided. Raises RefusedError if Marathon cannot hold the instances."""
+        keeps_stopped = not self.delete_volumes if self.keep_stopped is None else self.keep_stopped
+        if keeps_stopped and plan.force and not plan.volumes.is_known:
+            plan = replace(plan, volumes=lost_volumes.await_losses(context, self.host))
+        if keeps_stopped and plan.volumes.losses:
+            lost_volumes.require_holding_leader(context, self.host, plan.volumes, is_lost=plan.force)
+        return replace(plan, keeps_stopped=keeps_stopped)
 
     def add_lost_host(self, plan: Departure, context: ClusterReader) -> Departure:
-        """Return the plan with what only a lost host needs: its apps, `keeps_stopped`, and a question about its power.
-
-        Raises RefusedError if Marathon cannot keep instances stopped.
-        """
-        if self.keeps_stopped:
-            lost_volumes.require_holding_leader(context, self.host, plan.volumes)
+        """Return the plan with the holds, and what only a lost host needs: its apps, and a question about its power."""
+        plan = self.add_holds(plan, context)
         return replace(
             plan,
             question=f"Is {self.host.name} switched off? To continue, type off",
             answer="off",
-            keeps_stopped=self.keeps_stopped,
             stranded_apps=_list_stranded_apps(context, self.host, plan.volumes),
         )
 
@@ -353,7 +358,7 @@ def abandon_lost_host(context: ClusterWriter, plan: Departure) -> None:
         volume_moves.give_up_volumes(remaining_context, host, agent_hostnames, holds=True)
         mark_gone(remaining_context, host)
     elif not has_given_up:
-        give_up_or_warn(remaining_context, host, agent_hostnames)
+        give_up_or_warn(remaining_context, host, agent_hostnames, holds=False)
 
 
 def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
@@ -382,19 +387,19 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
         volume_moves.plan_giving_up(context, host).check_against(plan.volumes, host.name, "run this again")
     agent_hostnames = volume_moves.list_agent_hostnames(context.cluster, host)
     if plan.volumes.is_known:
-        volume_moves.give_up_volumes(context, host, agent_hostnames)
+        volume_moves.give_up_volumes(context, host, agent_hostnames, holds=plan.keeps_stopped)
     else:
-        give_up_or_warn(context, host, agent_hostnames)
+        give_up_or_warn(context, host, agent_hostnames, holds=plan.keeps_stopped)
 
 
-def give_up_or_warn(context: ClusterWriter, host: Host, agent_hostnames: Collection[str]) -> None:
+def give_up_or_warn(context: ClusterWriter, host: Host, agent_hostnames: Collection[str], *, holds: bool) -> None:
     """Tell Marathon that the host's volumes are gone. If that fails, only warn.
 
     A warning is enough, because it must be possible to remove a host while Marathon is down. `agent_hostnames` are the
     names by which Marathon may know the host.
     """
     try:
-        volume_moves.give_up_volumes(context, host, agent_hostnames)
+        volume_moves.give_up_volumes(context, host, agent_hostnames, holds=holds)
     except MesosctlError as error:
         context.events.warn(
             f"Marathon was not told that the volumes of {host.name} are gone: {error.what}. If an app waits for one: "

@@ -162,9 +162,10 @@ class Replace(Operation[Succession, Outcome]):
     def _plan_departure(self, context: ClusterReader, new: Host, inventory: bytes | None = None) -> remove.Departure:
         old = context.cluster.host(self._removal.host.name)
         delete_volumes = self._removal.delete_volumes
-        return remove.plan_departure(
+        plan = remove.plan_departure(
             context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name
         )
+        return self._removal.add_holds(plan, context)
 
     def _edit_inventory(self, cluster: Cluster) -> bytes:
         """Return the text of the inventory with the new host.

@@ -113,7 +113,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     # `check`.
     command_for_accept_hint = ""
 
-    def __init__(self, cluster: Cluster, lost: Sequence[str], *, keeps_stopped: bool = False) -> None:
+    def __init__(self, cluster: Cluster, lost: Sequence[str], *, keeps_stopped: bool = True) -> None:
         """Check that the quorum is lost without the hosts in `lost`, and that at least one server survives.
 
         Raises UsageError or RefusedError otherwise.
@@ -252,7 +252,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         # Tell Marathon that the volumes on the lost hosts are gone, and tear down its earlier registrations.
         for host in plan.lost:
             remove.cancel_drain(context, host)
-            remove.give_up_or_warn(context, host, volume_moves.list_agent_hostnames(old_cluster, host))
+            hostnames = volume_moves.list_agent_hostnames(old_cluster, host)
+            remove.give_up_or_warn(context, host, hostnames, holds=self._keeps_stopped)
         orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
 
     def _may_lose_volumes(self, cluster: Cluster, data: Data) -> bool:

@@ -10,18 +10,20 @@ from mesosctl.apps.inspection.lookup import absolute
 from mesosctl.apps.operations.volume_plan import VolumePlan
 from mesosctl.clients.residents import Residents, select_bound_to
 from mesosctl.errors import RefusedError
-from mesosctl.inspection.doctor.lost_agents import format_restore_command
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.operations.storage.volume_moves import list_agent_hostnames
+from mesosctl.operations.storage.volume_moves import list_agent_hostnames, plan_giving_up
 from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
-from mesosctl.support.text import plural
+from mesosctl.support.polling import wait_until
+from mesosctl.support.text import list_some, plural
 from mesosctl.tasks.mesos.package import find_runtime_version
 
+ELECTION_SECONDS = 60.0
+"""How long Marathon may take to have a leader again."""
 _CANNOT_HOLD = "this Marathon cannot keep an instance stopped after its volume is lost; nothing was changed"
 _START_EMPTY_ADVICE = "add --start-empty to let such instances start with empty volumes"
 
@@ -30,20 +32,33 @@ def is_only_marathon(cluster: Cluster, host: Host) -> bool:
     return [server.name for server in cluster.with_role(Role.MARATHON)] == [host.name]
 
 
-def require_holding_leader(context: ClusterReader, host: Host, plan: VolumePlan) -> None:
-    """Raise RefusedError unless Marathon can hold the instances that lose their volumes with `host`."""
-    # The successor of the only Marathon gets this release, if the cluster runs the bundled runtime.
-    gets_new_marathon = is_only_marathon(context.cluster, host) and context.cluster.can(Capability.TRASH)
-    if not (plan.is_known or gets_new_marathon):
-        what = f"Marathon does not answer, so instances with volumes on {host.name} cannot be held; nothing was changed"
-        raise RefusedError(what, fix=f"`mesosctl doctor` says why; or {_START_EMPTY_ADVICE}")
+def await_losses(context: ClusterReader, host: Host) -> VolumePlan:
+    """Return what is lost with `host`, once Marathon answers. Its leader may have been on that host.
 
-    if plan.losses:
-        with context.apis() as apis:
-            can_hold = Residents(apis.marathon).are_supported()
-        if not can_hold:
-            restore = format_restore_command(sorted(plan.lost_apps))
-            raise RefusedError(_CANNOT_HOLD, fix=f"first run `{restore}`; or {_START_EMPTY_ADVICE}")
+    Raises RefusedError if Marathon stays silent, because nothing could then hold the instances.
+    """
+    # The successor of the only Marathon gets this release, if the cluster runs the bundled runtime.
+    if is_only_marathon(context.cluster, host) and context.cluster.can(Capability.TRASH):
+        return VolumePlan(is_known=False)
+
+    def ask_marathon() -> VolumePlan | None:
+        plan = plan_giving_up(context, host)
+        return plan if plan.is_known else None
+
+    if plan := wait_until(ask_marathon, timeout=ELECTION_SECONDS, interval=1):
+        return plan
+    what = f"Marathon does not answer, so instances with volumes on {host.name} cannot be held; nothing was changed"
+    raise RefusedError(what, fix=f"`mesosctl doctor` says why; or {_START_EMPTY_ADVICE}")
+
+
+def require_holding_leader(context: ClusterReader, host: Host, plan: VolumePlan, *, is_lost: bool) -> None:
+    """Raise RefusedError unless Marathon can hold the instances that lose their volumes with `host`."""
+    with context.apis() as apis:
+        if Residents(apis.marathon).are_supported():
+            return
+    apps = list_some(sorted(plan.lost_apps), "in all")
+    save = "" if is_lost else "scale them to 0, and save each volume: mesosctl volume export APP FILE. Then "
+    raise RefusedError(f"{apps}: {_CANNOT_HOLD}", where=host.name, fix=save + _START_EMPTY_ADVICE)
 
 
 def require_holding_servers(context: ClusterReader) -> None:
@@ -70,7 +85,7 @@ def _find_without_volumes(context: ClusterReader, residents: Sequence[Resident])
     silent = [context.cluster.host(agent.host) for agent in users.holdings if agent.error]
     for host in silent:
         if select_bound_to(lost, list_agent_hostnames(context.cluster, host)):
-            fix = f"bring it back. If it is permanently lost: mesosctl remove {host.name} --force --keep-stopped"
+            fix = f"bring it back. If it is permanently lost: mesosctl remove {host.name} --force"
             raise RefusedError("its agent does not answer, and may still have the volume", where=host.name, fix=fix)
     return lost
 

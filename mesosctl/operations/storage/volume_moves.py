@@ -40,7 +40,6 @@ from mesosctl.clients.state import AppState
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import Capability
 from mesosctl.operations.agents.drain import open_drain
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, show_no_progress
@@ -88,13 +87,7 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
         with context.apis() as apis:
             residents, agents = Residents(apis.marathon).list(), apis.master().agents()
     except ResidentsUnsupported:
-        reason = "this Marathon cannot move volumes"
-        plan = volume_plan.plan_without_move_support(workloads, hostnames, reason)
-        # `Capability.TRASH` shows that the inventory asks for the bundled runtime, which can move volumes. So ask for
-        # the switch from Apache Marathon instead of giving up the volumes.
-        if plan.losses and context.cluster.can(Capability.TRASH):
-            raise _make_move_refusal(host, reason, "mesosctl upgrade") from None
-        return plan
+        return volume_plan.plan_without_move_support(workloads, hostnames, "this Marathon cannot move volumes")
     except MesosctlError as error:
         # During an outage of Marathon or the master, refuse. Going on would give up volumes that could move later.
         if volumes:
@@ -170,13 +163,11 @@ def move_volumes(
             raise
 
 
-def give_up_volumes(
-    context: ClusterWriter, host: Host, agent_hostnames: Collection[str], *, holds: bool = False
-) -> None:
-    """Tell Marathon to abandon the volumes on the host. The apps then start with empty volumes.
+def give_up_volumes(context: ClusterWriter, host: Host, agent_hostnames: Collection[str], *, holds: bool) -> None:
+    """Tell Marathon to abandon the volumes on the host.
 
     `agent_hostnames` are the names by which Marathon may know the host's agent. With `holds`, the instances stay
-    stopped until they are restored.
+    stopped until they are restored. Otherwise they start with empty volumes.
     """
     if not host.has(Role.AGENT) or not (workloads := _fetch_resident_workloads(context, host)):
         return

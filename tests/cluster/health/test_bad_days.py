@@ -221,7 +221,7 @@ def test_repeating_a_failed_restore_keeps_the_new_rows_of_the_finished_app(three
     deploy(three, "notes", "h3")
     file = back_up(three)
     three.lab.stop("h3")
-    removal = " ".join(three.mesosctl("remove", "h3", "--force", "--keep-stopped", "--yes").stdout.split())
+    removal = " ".join(three.mesosctl("remove", "h3", "--force", "--yes").stdout.split())
     assert "switch h3 off first: if it is only cut off, /notes would run twice" in removal
     assert f"{WORK_DIR}/volumes/roles" in removal
 

@@ -70,6 +70,7 @@ def test_all_that_can_move_keeps_its_data_and_its_state(cluster):
     screen = cluster.mesosctl("remove", "h3", "--yes").stdout
     print(screen)
     assert "/pinned: its volume on h3 cannot move" in screen
+    assert "/pinned: an instance stays stopped" in screen
     (kept,) = re.findall(r"/pinned: its data were left on h3, in (\S+)", screen)
     assert cluster.sh("h3", f"wc -l <'{kept}/starts'") == "1\n"
     assert starts(cluster, "h2") == {"running": 2, "suspended": 1, "pod": 2}
@@ -86,5 +87,8 @@ def test_apps_of_a_lost_host_start_empty_only_when_told_to(cluster):
     cluster.lab.stop("h2")
     print(cluster.mesosctl("remove", "h2", "--force", "--yes").stdout)
     cluster.mesosctl("app", "scale", "/running", "1")
+    assert starts(cluster, "h1") == {}
+    for id in ("/running", "/pod"):
+        cluster.mesosctl("volume", "start-empty", id, "--yes")
     eventually(lambda: starts(cluster, "h1") == {"running": 1, "pod": 1})
     assert "/running started with an empty volume" in cluster.mesosctl("doctor").stdout

@@ -96,7 +96,7 @@ def test_apps_with_volumes_are_restored_before_the_host_is_removed(apis, failure
     assert cause.text.startswith(f"{NO_ROUTE.text}\nthe master has lost its agent too")
     assert cause.fix.startswith("start the host")
     assert "(/db, /idle)" in cause.fix
-    assert advised_commands(cause) == ["remove a2 --force --keep-stopped", "restore FILE --app /db --app /idle"]
+    assert advised_commands(cause) == ["remove a2 --force", "restore FILE --app /db --app /idle"]
 
 
 @pytest.mark.parametrize("listed_as", ["registered", "recovering", "unreachable"])

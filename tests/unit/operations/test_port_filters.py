@@ -115,9 +115,9 @@ def test_filters_follow_the_members(site, seed):
             site.lost.append(site.agents.pop(leaving))
             if chance.random() < 0.5:
                 site.agents[f"a{number}"] = f"203.0.113.{number}"
-                site.machine.run(f"replace {leaving} a{number}=203.0.113.{number} --force -y")
+                site.machine.run(f"replace {leaving} a{number}=203.0.113.{number} --force --start-empty -y")
             else:
-                site.machine.run(f"remove {leaving} --force -y")
+                site.machine.run(f"remove {leaving} --force --start-empty -y")
         else:
             name = change_members(site, chance, number)
             if chance.random() < 0.3:
@@ -167,7 +167,9 @@ def test_ufw_outside_the_limit_gets_and_loses_only_the_rules_of_the_hosts_concer
     assert changes == [f"ufw: open 22 for {SERVER}", "ufw: close 22 for 192.0.2.22"]
 
 
-@pytest.mark.parametrize("command", ["remove a3 --force -y", "replace a3 a4=203.0.113.4 --force -y"])
+@pytest.mark.parametrize(
+    "command", ["remove a3 --force --start-empty -y", "replace a3 a4=203.0.113.4 --force --start-empty -y"]
+)
 def test_a_departure_updates_the_agents_that_answer_and_warns_of_the_others(site, command):
     site.agents["a3"] = "203.0.113.3"
     site.write_inventory()

@@ -486,5 +486,5 @@ def test_instances_are_held_before_their_agents_are_marked_as_gone(mesosctl, sur
     monkeypatch.setattr(recover_quorum.lost_volumes, "find_runtime_version", lambda *_: version)
     monkeypatch.setattr(recover_quorum.volume_moves, "give_up_volumes", lambda *_, **options: calls.append(options))
     monkeypatch.setattr(recover_quorum.remove, "mark_agent_gone", lambda *_: calls.append("gone"))
-    mesosctl(f"{RECOVER} --keep-stopped -y", code)
+    mesosctl(f"{RECOVER} -y", code)
     assert calls[:6] == ([] if code else [{"holds": True}] * 3 + ["gone"] * 3)

@@ -284,7 +284,7 @@ def test_the_volumes_of_a_drained_agent_move(world):
     assert_moved(world, instances)
 
 
-@pytest.mark.parametrize("option", ["--force", "--delete-volumes"])
+@pytest.mark.parametrize("option", ["--force --start-empty", "--delete-volumes"])
 def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, world, option):
     world.deploy(database(), database(id="/idle"))
     world.deploy({"id": "/idle", "instances": 0})
@@ -293,7 +293,7 @@ def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, worl
     assert "its agent is not responding" in mesosctl("remove a1 -y", 4).err
     screen = mesosctl(f"remove a1 {option} -y").out
     assert "/db: its volume on a1 will be given up" in screen
-    assert ("mesosctl restore FILE --app /db --app /idle --replace-volume" in screen) == (option == "--force")
+    assert ("mesosctl restore FILE --app /db --app /idle --replace-volume" in screen) == ("--force" in option)
     world.deploy({"id": "/idle", "instances": 1}, on="a2")
     assert sorted(volume for task in world.tasks.values() for volume in task.volumes) == sorted(world.volumes("a2"))
     assert len(world.tasks) == 2
@@ -308,7 +308,7 @@ def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):
     assert "--delete-volumes" in mesosctl("remove a1 -y", 4).err
 
 
-def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world, monkeypatch):
+def test_a_marathon_that_cannot_hold_gives_up_a_volume_only_when_told_to(mesosctl, world, monkeypatch):
     def unknown_route(*_):
         raise NotFound("URI not found")
 
@@ -317,9 +317,12 @@ def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world
     workload = dataclasses.replace(Drain._fetch_workloads(None)["/db"], instances=instances)
     monkeypatch.setattr(Drain, "_fetch_workloads", lambda drain: {"/db": workload})
     world.marathon.request = unknown_route
-    assert "mesosctl upgrade" in mesosctl("remove a1 -y", 4).err
-    Path("inventory.yaml").write_text(INVENTORY + "distribution: preinstalled\n")
-    assert "cannot move, because this Marathon cannot move volumes" in mesosctl("remove a1 -y").out
+    assert "mesosctl volume export" in mesosctl("remove a1 -y", 4).err
+    assert "--start-empty" in mesosctl("remove a1 --force -y", 4).err
+    assert world.wiped == []
+    plan = mesosctl("remove a1 --start-empty -y").out
+    assert "cannot move, because this Marathon cannot move volumes" in plan
+    assert "/db: its data were left on a1" in plan
     assert world.wiped == ["db.1"]
 
 
@@ -348,7 +351,7 @@ def lose_one_of_two_replicas(world):
     return survivor
 
 
-@pytest.mark.parametrize("options", ["--keep-stopped -y", ""])
+@pytest.mark.parametrize("options", ["-y", "", "--keep-stopped --delete-volumes -y"])
 def test_the_instance_of_a_lost_host_stays_stopped_until_it_is_started_empty(mesosctl, world, monkeypatch, options):
     survivor = lose_one_of_two_replicas(world)
     monkeypatch.setattr("sys.stdin", io.StringIO("off\n"))
@@ -373,14 +376,28 @@ def test_nothing_is_removed_unless_marathon_holds_the_instance(mesosctl, world, 
 
     lose_one_of_two_replicas(world)
     world.marathon.request = request
-    mesosctl("remove a1 --force --keep-stopped -y", code)
+    mesosctl("remove a1 --force -y", code)
     assert cluster().has_host("a1")
     world.master.mark_gone.assert_not_called()
 
 
-@pytest.mark.parametrize("options", ["", "--force --delete-volumes"])
-def test_only_a_lost_volume_is_waited_for(mesosctl, world, options):
-    mesosctl(f"remove a1 --keep-stopped {options} -y", 64)
+def test_a_removal_waits_for_the_successor_of_a_lost_leader(mesosctl, world):
+    def request(*arguments):
+        if world.site.clock.now() < elected:
+            raise TransportError("refused", "connection refused", host="m1")
+        return world.request(*arguments)
+
+    lose_one_of_two_replicas(world)
+    elected, world.marathon.request = world.site.clock.now() + 20, request
+    assert "/db: an instance stays stopped" in mesosctl("remove a1 --force -y").out
+
+
+@pytest.mark.parametrize("command", ["remove a1", "replace a1 a4=192.0.2.14"])
+def test_an_instance_whose_volume_cannot_move_stays_stopped(mesosctl, world, command):
+    world.deploy(database(constraints=[["hostname", "IS", "a1"]]))
+    assert not json.loads(mesosctl(f"{command} --start-empty -n -o json", 2).out)["keeps_stopped"]
+    assert "/db: an instance stays stopped" in mesosctl(f"{command} -y").out
+    assert [instance.awaits_restore for instance in world.site.marathon.instances()] == [True]
 
 
 def test_the_successor_of_the_only_marathon_holds_the_instances_before_the_agent_is_gone(world, monkeypatch):

@@ -129,5 +129,5 @@ def test_a_host_is_replaced_by_one_at_a_forwarded_port(team, monkeypatch):
     monkeypatch.setattr(Routes, "dial", Mock(side_effect=ConnectionRefusedError))
     at(team.hosts["ip-127-0-0-1-2204"], "192.0.2.24", "boot 4")
     team.hosts["a1"].is_up = False
-    team.anna.run("replace a1 admin@127.0.0.1:2204 --force -y")
+    team.anna.run("replace a1 admin@127.0.0.1:2204 --force --start-empty -y")
     assert "ip-127-0-0-1-2204" in members(team)

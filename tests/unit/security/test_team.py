@@ -112,7 +112,7 @@ def test_a_clone_revokes_a_dead_host_and_a_stale_machine_keeps_that(team):
     team.anna.check_out(GROWN)
     team.anna.run("bootstrap -y --limit a2")
     team.hosts["a2"].is_up = False
-    team.ben.run("remove a2 --force -y")
+    team.ben.run("remove a2 --force --start-empty -y")
     team.anna.check_out(team.ben.inventory.read_text())
     team.anna.run("plan")
     assert revoked(team, "s1") == [certificate(team, "a2")]
