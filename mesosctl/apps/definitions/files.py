@@ -120,22 +120,9 @@ def load(sources: Iterable[str]) -> list[Definition]:
     return [with_own_id(definition) for source in sources for definition in read(source)]
 
 
-def read_all(sources: Sequence[str], variables: Variables = NO_VARIABLES, *, prunes: bool = False) -> list[Definition]:
-    """Return the definitions in these files and folders, as `read` does. Each file is read once.
-
-    With `prunes`, whatever is missing from the result will be destroyed. A link in a folder that cannot be followed is
-    then an error instead of a warning.
-    """
-    listing = list_files(sources)
-    if prunes and listing.skipped:
-        link, reason = listing.skipped[0]
-        raise UsageError(
-            f"{reason}, so --prune could destroy apps that it defines", where=link, fix="correct or remove it"
-        )
-
-    warnings = tuple(f"{link}: {reason}, and is skipped" for link, reason in listing.skipped)
-    definitions = [definition for file in listing.files for definition in read(file, variables)]
-    return [replace(first, warnings=(*warnings, *first.warnings)) for first in definitions[:1]] + definitions[1:]
+def read_all(sources: Sequence[str], variables: Variables = NO_VARIABLES) -> list[Definition]:
+    """Return the definitions in these files and folders, as `read` does. Each file is read once."""
+    return [definition for file in list_files(sources) for definition in read(file, variables)]
 
 
 def read(source: str, variables: Variables = NO_VARIABLES) -> list[Definition]:

@@ -2,33 +2,25 @@
 
 import stat
 from collections.abc import Sequence
-from dataclasses import dataclass, field
 from pathlib import Path
 
 from mesosctl.errors import UsageError
 
 SUFFIXES = (".json", ".yaml", ".yml")
+_LINK_FIX = "correct or remove it, or begin its name with a dot"
 
 
-@dataclass(slots=True)
-class FileListing:
-    files: list[str] = field(default_factory=list)
-    skipped: list[tuple[str, str]] = field(default_factory=list)
-    """Each link that was not followed although it may stand for a folder of definitions, with the reason."""
-
-
-def list_files(sources: Sequence[str]) -> FileListing:
+def list_files(sources: Sequence[str]) -> list[str]:
     """Return the sources, with each folder replaced by the JSON and YAML files below it.
 
     Links are followed, and hidden names are skipped. A file that has several names is listed once. Raises UsageError
-    for a folder that cannot be read or has no such files.
+    for a folder that cannot be read or has no such files, and for a link that may hide definitions.
     """
-    listing = FileListing()
     files: dict[tuple[int, int] | str, str] = {}
     for source in sources:
         try:
             is_folder = source != "-" and Path(source).is_dir()
-            paths = list(map(str, _walk(Path(source), set(), listing))) if is_folder else [source]
+            paths = list(map(str, _walk(Path(source), set()))) if is_folder else [source]
         except OSError as error:
             raise UsageError(f"cannot be read: {error.strerror}", where=str(error.filename or source)) from None
         if not paths:
@@ -36,11 +28,10 @@ def list_files(sources: Sequence[str]) -> FileListing:
         for path in paths:
             files.setdefault(_identify_file(path), path)
 
-    listing.files = list(files.values())
-    return listing
+    return list(files.values())
 
 
-def _walk(folder: Path, visited: set[Path], listing: FileListing) -> list[Path]:
+def _walk(folder: Path, visited: set[Path]) -> list[Path]:
     """Return the files with definitions below a folder. `visited` has the real paths of the folders seen so far."""
     real_folder = folder.resolve()
     visited.add(real_folder)
@@ -55,8 +46,8 @@ def _walk(folder: Path, visited: set[Path], listing: FileListing) -> list[Path]:
         except OSError as error:
             if has_suffix or not path.is_symlink():
                 raise
-            listing.skipped.append((str(path), f"is a link that cannot be followed ({error.strerror})"))
-            continue
+            what = f"is a link that cannot be followed ({error.strerror})"
+            raise UsageError(what, where=str(path), fix=_LINK_FIX) from None
 
         if stat.S_ISDIR(mode):
             target = path.resolve()
@@ -64,9 +55,8 @@ def _walk(folder: Path, visited: set[Path], listing: FileListing) -> list[Path]:
                 continue
             # A link such as `up -> ..` would add all neighbours of the folder, for example another environment.
             if target in real_folder.parents:
-                listing.skipped.append((str(path), "is a link to a folder above itself"))
-            else:
-                files += _walk(path, visited, listing)
+                raise UsageError("is a link to a folder above itself", where=str(path), fix=_LINK_FIX)
+            files += _walk(path, visited)
         elif has_suffix:
             files.append(path)
     return files

@@ -46,13 +46,13 @@ class ApplyPlan(ReleasePlan):
 
 
 def read_definitions_to_apply(
-    files: Sequence[str], variables: Variables = NO_VARIABLES, *, prunes: bool = False
+    files: Sequence[str], variables: Variables = NO_VARIABLES
 ) -> tuple[list[Definition], list[Definition]]:
     """Read files and folders, and return two lists: first the apps, pods and groups, then the jobs.
 
     Raise UsageError if a file is not valid, or a definition has no id.
     """
-    others, jobs = split_jobs(read_all(files, variables, prunes=prunes))
+    others, jobs = split_jobs(read_all(files, variables))
     return list(map(with_own_id, others)), jobs
 
 

@@ -84,7 +84,7 @@ def apply(
       mesosctl app apply apps/ --dry-run
       mesosctl app apply apps/ --var ENV=staging --var TAG=1.10
     """
-    definitions, jobs = read_definitions_to_apply(files, file_variables, prunes=prune)
+    definitions, jobs = read_definitions_to_apply(files, file_variables)
     operation = ApplyApps(
         definitions=definitions,
         jobs=jobs,

@@ -172,17 +172,14 @@ class TestFolders:
     def test_links_and_capitals_are_read_and_each_file_once(self, deploy: Path) -> None:
         for name, target in {"data": "../shared", "data2": "../shared", "self": ".", "www.yaml": "web.yaml"}.items():
             (deploy / name).symlink_to(target)
-        definitions = read_all([str(deploy), str(deploy / "web.yaml")], prunes=True)
+        definitions = read_all([str(deploy), str(deploy / "web.yaml")])
         assert ([app.id for app in definitions], file_warnings(definitions)) == (["up", "db", "web"], ())
 
     @pytest.mark.parametrize("target", ["../missing", "..", "data"])
-    def test_a_link_that_is_not_followed_prevents_pruning(self, deploy: Path, target: str) -> None:
+    def test_a_link_that_is_not_followed_is_refused(self, deploy: Path, target: str) -> None:
         (deploy / "data").symlink_to(target)
-        definitions = read_all([str(deploy)])
-        [warning] = file_warnings(definitions)
-        assert ([app.id for app in definitions], "data: is a link" in warning) == (["up", "web"], True)
-        with pytest.raises(UsageError, match=r"data: is a link.*--prune"):
-            read_all([str(deploy)], prunes=True)
+        with pytest.raises(UsageError, match="data: is a link"):
+            read_all([str(deploy)])
 
     def test_an_unreadable_subfolder_is_refused(self, deploy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         (deploy / "data").mkdir()
