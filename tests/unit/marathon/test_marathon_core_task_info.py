@@ -252,6 +252,13 @@ def test_health_checks_that_agents_run(check: dict[str, Any], network: dict[str,
     assert (made.consecutive_failures, made.delay_seconds) == (2, 15)
 
 
+def test_without_a_limit_on_failures_no_executor_kills_the_task() -> None:
+    check = {"protocol": "COMMAND", "command": {"value": "false"}, "maxConsecutiveFailures": 0}
+    made = info({"cmd": "run", "healthChecks": [check]}).health_check
+    assert made
+    assert made.consecutive_failures == 2**32 - 1, "the most that Mesos' field can hold"
+
+
 @pytest.mark.parametrize(
     ("check", "kind", "asked"),
     [

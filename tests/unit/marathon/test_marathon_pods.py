@@ -183,11 +183,12 @@ def test_images_and_entry_points() -> None:
 
 
 def test_health_checks_are_the_agents() -> None:
+    never_kills = {"maxConsecutiveFailures": 0}
     endpoints = [{"name": "api", "hostPort": 31005}]
     _, tasks = launched(
         containers=[
             container("h", endpoints=endpoints, healthCheck={"http": {"endpoint": "api", "path": "/up"}}),
-            container("c", healthCheck={"exec": {"command": {"argv": ["true"]}}, "intervalSeconds": 5}),
+            container("c", healthCheck=never_kills | {"exec": {"command": {"argv": ["true"]}}, "intervalSeconds": 5}),
         ]
     )
     http, command = tasks["h"].health_check, tasks["c"].health_check
@@ -197,6 +198,7 @@ def test_health_checks_are_the_agents() -> None:
     assert command
     assert command.command
     assert (command.command.shell, command.command.value, command.interval_seconds) == (False, "true", 5.0)
+    assert (http.consecutive_failures, command.consecutive_failures) == (3, 2**32 - 1)
 
 
 def test_kill_grace_periods_are_the_containers() -> None:

@@ -17,6 +17,7 @@ from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.runtime.marathon.core.task_info import (
     DEFAULT_BRIDGE,
+    ENDLESS_FAILURES,
     STOP_LABELS,
     make_check_labels,
     make_command_info,
@@ -257,7 +258,7 @@ def _make_health_check(check: PodHealthCheck, container_ports: _HostPorts) -> ta
         delay_seconds=float(check.delaySeconds),
         interval_seconds=float(check.intervalSeconds),
         timeout_seconds=float(check.timeoutSeconds),
-        consecutive_failures=check.maxConsecutiveFailures,
+        consecutive_failures=check.maxConsecutiveFailures or ENDLESS_FAILURES,
         grace_period_seconds=float(check.gracePeriodSeconds),
     )
 

@@ -72,6 +72,9 @@ _MAX_LABEL_LENGTH = 512
 _Variable = Environment.Variable
 _MesosHealthCheck = tasks.HealthCheck
 _MesosCheck = tasks.CheckInfo
+ENDLESS_FAILURES = 2**32 - 1
+"""Stands for `maxConsecutiveFailures: 0`, which means "never kill". Given a 0, Mesos kills at the first failure."""
+
 _AGENT_CHECK_TYPES = {
     "COMMAND": _MesosHealthCheck.Type.COMMAND,
     "MESOS_HTTP": _MesosHealthCheck.Type.HTTP,
@@ -484,7 +487,7 @@ def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[in
         delay_seconds=float(check.delaySeconds),
         interval_seconds=float(check.intervalSeconds),
         timeout_seconds=float(check.timeoutSeconds),
-        consecutive_failures=check.maxConsecutiveFailures,
+        consecutive_failures=check.maxConsecutiveFailures or ENDLESS_FAILURES,
         grace_period_seconds=float(check.gracePeriodSeconds),
     )
 
