@@ -10,6 +10,7 @@ from mesosctl.apps.inspection.history import VersionHistory
 from mesosctl.apps.inspection.judgement import ReleaseFailed
 from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.apps.inspection.waiting import DeploymentReplaced, fetch_app_states
+from mesosctl.apps.operations.admission import make_refusal_error
 from mesosctl.apps.operations.base import MarathonOperation
 from mesosctl.apps.operations.events import Advice, AppEvent, AppsOutcome, DeploymentSent, EmitAppEvent, Reached
 from mesosctl.apps.operations.plans import AppsPlan, ChangeKind, SpecChange
@@ -21,7 +22,8 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
-from mesosctl.shared.marathon_model.single_instance import warn_of_second_copy
+from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
+from mesosctl.shared.marathon_model.single_instance import describe_second_copy
 from mesosctl.support.frozen import frozen
 
 
@@ -39,16 +41,21 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
     instance: str
     """The instance's host, or a part of its id."""
     options: WaitOptions
+    accepted: Sequence[str] = ()
 
     def plan(self, connection: ClusterConnection) -> KillPlan:
         stored = find_app_or_pod(connection, self.name)
         app = specs.state_of(connection.marathon, stored)
         instance = app.instance(self.instance)
+        verdict = Verdict(mistakes=_find_kill_mistakes(connection, stored.spec, instance))
         return KillPlan(
             changes=(SpecChange(id=app.id, kind=ChangeKind.KILL),),
             instance=instance,
             app=app,
-            warnings=(*_warn_of_kill(stored.spec, instance), *_warn_of_failing_version(connection, app, instance)),
+            verdict=verdict,
+            accepted=tuple(self.accepted),
+            refusal=make_refusal_error(verdict, self.accepted, command="app kill"),
+            warnings=_warn_of_failing_version(connection, app, instance),
         )
 
     def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
@@ -74,16 +81,18 @@ def _warn_of_failing_version(connection: ClusterConnection, app: AppState, insta
     return (f"{app.id}: {problem}; to return to the old one, run: {connection.format_command(f'rollback {app.id}')}",)
 
 
-def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
-    """Return a warning if the instance is unreachable.
+def _find_kill_mistakes(connection: ClusterConnection, spec: Spec, instance: Instance) -> tuple[Finding, ...]:
+    """Return the mistakes of a restart that also apply to replacing only this instance."""
+    if instance.state == "TASK_UNREACHABLE":
+        # The replacement of an instance with volumes can only start on the same agent, so there is no second copy.
+        settings = (spec.get("scheduling") or {}) if specs.is_pod(spec) else spec
+        must_wait = settings.get("unreachableStrategy") == "disabled" and not specs.has_volumes(spec)
+        return (describe_second_copy(spec["id"], [instance.host]),) if must_wait else ()
 
-    The kill cannot reach such an instance, so the instance may keep running alongside its replacement. An app with
-    persistent volumes needs no warning, because its replacement can only start on the same agent.
-    """
-    if instance.state != "TASK_UNREACHABLE" or specs.has_volumes(spec):
+    if instance.state != "TASK_RUNNING" or not (spec.get("container") or {}).get("docker"):
         return ()
-    warning = warn_of_second_copy(spec["id"], [instance.host])
-    return (f"{warning.id}: {warning.message}; {warning.fix}",)
+    restart = connection.marathon.verdict(Change(restarts=(spec["id"],), force=True)) or Verdict()
+    return tuple(mistake for mistake in restart.mistakes if mistake.code == Code.UNCOVERED_VOLUME)
 
 
 @dataclass(frozen=True, kw_only=True)

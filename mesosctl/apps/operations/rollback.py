@@ -112,9 +112,10 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         )
 
         request = make_change([change.after], force=plan.force)
-        # The earlier version was written before the kept volumes existed, so the dry run may report the mistake
-        # UNKNOWN_VOLUME. The user is not at fault, so accept that mistake automatically.
-        accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept_volume_warnings else self.accepted
+        # Where an app keeps its data must not block its way back to a version that has run.
+        accepted = [*self.accepted, Code.UNCOVERED_VOLUME, Code.UNMET_CONSTRAINT]
+        if kept_volume_warnings:
+            accepted.append(Code.UNKNOWN_VOLUME)  # the earlier version was written before the kept volumes existed
         return add_verdict(plan, connection, request, command="app rollback", accepted=accepted)
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:

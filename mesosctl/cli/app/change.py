@@ -79,12 +79,14 @@ class ScaleView(AppsView[AppsPlan]):
 @click.argument("id", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
 @rollback_option
 @force_option
+@accept_mistake_option
 @release_options
 @ignored_yes_option
 def restart(
     id: tuple[str, ...],
     rollback: bool,
     force: bool,
+    accepted: tuple[str, ...],
     dry_run: bool,
     options: WaitOptions,
     quiet: bool,
@@ -106,7 +108,7 @@ def restart(
       mesosctl app restart web
       mesosctl app restart api web worker
     """
-    operation = RestartApps(names=id, options=options, rolls_back=rollback, force=force)
+    operation = RestartApps(names=id, options=options, rolls_back=rollback, force=force, accepted=accepted)
     return perform_on_marathon(operation, RestartView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
@@ -124,10 +126,17 @@ class RestartView(AppsView[AppsPlan]):
 @with_output_document("app kill")
 @id_argument
 @click.argument("name", metavar="INSTANCE")
+@accept_mistake_option
 @deployment_options
 @ignored_yes_option
 def kill(
-    id: str, name: str, dry_run: bool, options: WaitOptions, quiet: bool, connection: ClusterConnection
+    id: str,
+    name: str,
+    accepted: tuple[str, ...],
+    dry_run: bool,
+    options: WaitOptions,
+    quiet: bool,
+    connection: ClusterConnection,
 ) -> ExitCode:
     """Kill one instance of an app, and wait for its replacement.
 
@@ -138,7 +147,7 @@ def kill(
     Example:
       mesosctl app kill web a2
     """
-    operation = KillInstance(name=id, instance=name, options=options)
+    operation = KillInstance(name=id, instance=name, options=options, accepted=accepted)
     return perform_on_marathon(operation, KillView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 

@@ -109,11 +109,36 @@ IDS = (
     declare(
         IdKind.MISTAKE,
         "split-data",
-        meaning="A new app with an empty volume would share a virtual IP address (VIP) with an app that has data. "
-        "Clients would reach sometimes one and sometimes the other. This typically happens when you change the `id` "
-        "of a database.",
-        advice="Keep the old `id`, or choose another VIP. If the new app is a replica that copies its data from the "
-        "others, add `--accept split-data`.",
+        meaning="An empty volume would share an address with one that has data, so clients would reach sometimes one "
+        "and sometimes the other. This happens when you scale a database from one instance to several, or change its "
+        "`id` and keep its virtual IP address (VIP).",
+        advice="Keep one instance and the old `id`, or choose another VIP. If the new instances are replicas that "
+        "copy their data from the others, add `--accept split-data`.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "unmet-constraint",
+        meaning="A new constraint does not allow the hosts that have the app's persistent volumes. Instances stay "
+        "with their volumes, so the constraint would not be met.",
+        advice="Remove the constraint, or [move the volume](../volumes.md#move-a-volume-to-another-host). If it is "
+        "only meant for new instances and later moves, add `--accept unmet-constraint`.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "uncovered-volume",
+        meaning="The running image declares a `VOLUME` at a path where the app mounts nothing. A new container does "
+        "not get the data that were written there.",
+        advice="[Copy the data to a persistent volume](../volumes.md#add-a-volume-to-a-running-app). If they are only "
+        "a cache, list the path in the label `MESOSCTL_DISPOSABLE_VOLUMES`. To discard them once, add "
+        "`--accept uncovered-volume`.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "may-run-twice",
+        meaning="The app has `unreachableStrategy: disabled`, and one of its hosts is unreachable. The task may still "
+        "be running there, so replacing it could start a second copy.",
+        advice="Wait for the host, or switch it off and [remove it](../hosts.md). If you know that it is off, add "
+        "`--accept may-run-twice`.",
     ),
     declare(
         IdKind.MISTAKE,

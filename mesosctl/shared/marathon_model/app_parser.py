@@ -253,8 +253,7 @@ def _apply_form(base_app: App, form: AppForm, network_name: str | None, *, old: 
         fields["portDefinitions"] = ports
 
     app = _with_defaults(msgspec.structs.replace(base_app, **fields), form, network_name)
-    # An app with the label MARATHON_SINGLE_INSTANCE_APP must not run twice, so it has a different default for
-    # `unreachableStrategy`. A new app gets "disabled", and a stored app keeps its strategy.
+    # An app with the label MARATHON_SINGLE_INSTANCE_APP must not run twice, so it has a different default strategy.
     return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
 
 

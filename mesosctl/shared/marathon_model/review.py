@@ -33,7 +33,7 @@ from mesosctl.shared.marathon_model.field_table import Kind
 from mesosctl.shared.marathon_model.group import Group, RunSpec, find_spec, find_touched_specs, make_absolute
 from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
 from mesosctl.shared.marathon_model.job_admission import translate_app_path
-from mesosctl.shared.marathon_model.mistakes.data import DataBehindVips, check_host_paths
+from mesosctl.shared.marathon_model.mistakes.data import SharedData, check_host_paths
 from mesosctl.shared.marathon_model.mistakes.fields import check_lost_fields
 from mesosctl.shared.marathon_model.mistakes.labels import (
     check_deployment_group,
@@ -66,10 +66,10 @@ class ChangeReview:
         self._count_instances_with_volumes = with_volumes
         self._services = services
         self.refusals: list[Finding] = []
+        self.mistakes: list[Finding] = []
         self.warnings: list[Finding] = []
         self.overridden: list[str] = []
         """The ids of the running deployments that the change would replace. The caller fills this in."""
-        self._mistakes: list[Finding] = []
         self._consequences: list[Consequences] = []
         self._definitions: dict[str, tuple[Kind, dict[str, Any]]] = {}
         """The kind and the JSON of each accepted definition, by id."""
@@ -113,7 +113,7 @@ class ChangeReview:
             self._record_notices(id, check_lost_fields(kind, raw, None), is_introduced=True)
 
         changed = find_touched_specs(old, new)
-        volume_check = DataBehindVips(old, self._count_instances_with_volumes)
+        volume_check = SharedData(old, self._services, self._count_instances_with_volumes)
         changes_anything = any(classify_change(*pair) != "none" for pair in changed.values())
 
         for id in sorted({*self._definitions, *changed, *restarted}):
@@ -128,7 +128,7 @@ class ChangeReview:
 
             consequences = compute_consequences(before, after, self._services, is_restarted=id in restarted)
             if after is not None:
-                first_mistake, first_warning = len(self._mistakes), len(self.warnings)
+                first_mistake, first_warning = len(self.mistakes), len(self.warnings)
                 is_changed = classify_change(before, after) != "none"
                 self._record_notices(id, check_lost_fields(kind, raw, after), is_introduced=is_changed)
                 self._record_compared_notices(
@@ -138,13 +138,12 @@ class ChangeReview:
                 # The consequences also list the fields that have no effect. Most of the findings that were just
                 # recorded are about such fields. Findings with a code in `RISKS` are skipped, because they are about
                 # fields that do take effect.
-                findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
+                findings = (*self.mistakes[first_mistake:], *self.warnings[first_warning:])
                 ineffective_fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
                 consequences = replace(consequences, without_effect=tuple(ineffective_fields))
 
-                # Look for two risks to data. First, an app with a new, empty volume may join a virtual IP, and get the
-                # clients of an app that has the real data. Second, an instance that moves to another host leaves its
-                # host directories behind.
+                # Look for two risks to data. First, an instance with a new, empty volume may get the clients of one
+                # that has the data. Second, an instance that moves to another host leaves its host directories behind.
                 if consequences.action != "none":
                     data_notices = chain(volume_check.check_new_volumes(before, after), check_host_paths(after))
                     self._record_notices(id, data_notices, is_introduced=True)
@@ -174,7 +173,7 @@ class ChangeReview:
         """Return everything that was recorded, without duplicates. A refused change has no consequences."""
         return Verdict(
             refusals=tuple(dict.fromkeys(self.refusals)),
-            mistakes=tuple(dict.fromkeys(self._mistakes)),
+            mistakes=tuple(dict.fromkeys(self.mistakes)),
             warnings=tuple(dict.fromkeys(self.warnings)),
             consequences=() if self.refusals else tuple(sorted(self._consequences, key=lambda outcome: outcome.id)),
             overridden=tuple(dict.fromkeys(self.overridden)),
@@ -213,7 +212,7 @@ class ChangeReview:
         """
         for notice in islice(notices, MAX_FINDINGS):
             counts_as_mistake = notice.is_mistake and (is_introduced or notice.code is Code.UNKNOWN_FIELD)
-            findings = self._mistakes if counts_as_mistake else self.warnings
+            findings = self.mistakes if counts_as_mistake else self.warnings
             findings.append(notice.to_finding(id))
 
     def _record_compared_notices(
@@ -229,7 +228,7 @@ class ChangeReview:
             is_new = _make_comparison_key(notice) not in old_keys
             if is_new and consequences.urls.lost and notice.field.startswith("/labels"):
                 notice = _escalate_for_lost_url(notice, consequences)
-            findings = self._mistakes if is_new and notice.is_mistake else self.warnings
+            findings = self.mistakes if is_new and notice.is_mistake else self.warnings
             findings.append(notice.to_finding(id))
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.errors import ExitCode
 from tests.helpers.logs import assert_no_traceback
 from tests.integration.docker_engine import make_image
 from tests.integration.image_apps import define, run_app
@@ -150,7 +151,7 @@ def test_a_restart_with_a_broken_image_is_rolled_back(tmp_path: Path, images: Re
         assert relaunch(marathon, "/web") == first
 
 
-def test_a_loaded_image_causes_no_request_and_its_volume_a_warning(tmp_path: Path, images: Registry) -> None:
+def test_a_loaded_image_causes_no_request_and_its_volume_a_refusal(tmp_path: Path, images: Registry) -> None:
     make_image(name := f"127.0.0.1:{images.server_port}/web:latest", "VOLUME /var/lib/db")
     with cluster(tmp_path, marathon_flags=("--pull_latest",)) as marathon:
         output = run_app(marathon, "apply", "-", "--stable=0", definition=define(name))
@@ -159,7 +160,8 @@ def test_a_loaded_image_causes_no_request_and_its_volume_a_warning(tmp_path: Pat
 
         make_image(name, "ENV BUILD=2")
         assert relaunch(marathon, "/web") == first
-        run_app(marathon, "restart", "web", "--stable=0")
+        assert "--accept uncovered-volume" in run_app(marathon, "restart", "web", status=ExitCode.REFUSED)
+        run_app(marathon, "restart", "web", "--stable=0", "--accept=uncovered-volume")
         assert list_builds(marathon, "/web") == docker("images", "-q", "--no-trunc", name) != first
         assert images.requests == 0
 

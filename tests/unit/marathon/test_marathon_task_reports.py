@@ -9,7 +9,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings, predict_task_warnings, warn_of_short_grace
+from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings, warn_of_short_grace
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import DurationInfo, Label, Labels
@@ -69,9 +69,8 @@ def test_a_container_of_an_earlier_release_keeps_its_random_name() -> None:
 def test_an_uncovered_volume_of_the_image_gets_a_warning(path: str, count: int) -> None:
     world, task_id = running(broker(path))
     world.status(task_id)
-    for warnings in (list_task_warnings, predict_task_warnings):
-        codes = [warning.code for warning in warnings(world.marathon, world.marathon.specs["/blog/mq"])]
-        assert codes == ["uncovered-volume"] * count
+    codes = [warning.code for warning in list_task_warnings(world.marathon, world.marathon.specs["/blog/mq"])]
+    assert codes == ["uncovered-volume"] * count
 
 
 @pytest.mark.parametrize(("disposable", "count"), [("", 1), ("/cache", 1), ("/cache, /var/lib/mq/", 0)])

@@ -1,4 +1,4 @@
-"""A new single-instance app is not replaced while its host is lost. An existing one keeps its strategy."""
+"""A single-instance app is not replaced while its host is lost, unless it has a strategy of its own."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from tests.unit.marathon.diagnoses import launch, told
 PLAIN = {"id": "/single", "cmd": "serve", "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}
 SINGLE = PLAIN | {"labels": {SINGLE_INSTANCE: "true"}}
 AT_ONCE = {"unreachableStrategy": {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0}}
+LATER = {"unreachableStrategy": {"inactiveAfterSeconds": 60, "expungeAfterSeconds": 600}}
 
 
 def test_only_a_new_app_without_a_strategy_gets_disabled() -> None:
@@ -26,7 +27,12 @@ def test_only_a_new_app_without_a_strategy_gets_disabled() -> None:
     assert parse_app(PLAIN | {"labels": {SINGLE_INSTANCE: "false"}}).unreachableStrategy == UnreachableStrategy()
 
 
-@pytest.mark.parametrize("stored", [SINGLE, SINGLE | AT_ONCE, PLAIN])
+@pytest.mark.parametrize("partial", [True, False])
+def test_adding_the_label_is_enough(partial: bool) -> None:
+    assert update_app(parse_app(PLAIN), SINGLE, partial=partial).unreachableStrategy == "disabled"
+
+
+@pytest.mark.parametrize("stored", [SINGLE, SINGLE | AT_ONCE, PLAIN | LATER])
 def test_an_existing_app_keeps_its_strategy(stored: dict[str, Any]) -> None:
     old = parse_app(stored)
     later = [
@@ -57,37 +63,11 @@ def test_a_release_says_what_the_loss_of_the_host_does() -> None:
     asyncio.run(check())
 
 
-def test_a_change_that_replaces_an_unreachable_task_warns_of_a_second_copy() -> None:
-    async def warn(api: Api, change: dict[str, Any]) -> list[tuple[str, str]]:
-        verdict = msgspec.json.decode((await api("POST", PATH, change)).body, type=Verdict)
-        assert not verdict.refusals
-        return [(finding.code, finding.message) for finding in verdict.warnings]
-
-    async def check() -> None:
-        async with serving() as api:
-            await api("POST", "/v2/apps", SINGLE)
-            await api.settle()
-            restart, release = {"restarts": ["/single"]}, {"apps": [SINGLE | {"cmd": "serve better"}]}
-            assert await warn(api, restart) == []
-
-            (task,) = (await api("GET", "/v2/apps/single/tasks")).json["tasks"]
-            api.status(task["id"], TaskState.TASK_UNREACHABLE)
-            for change in (restart, release):
-                ((code, message),) = await warn(api, change)
-                assert code == "may-run-twice"
-                assert message.startswith(f"{task['host']} is unreachable, and its task there may still be running")
-
-            assert await warn(api, {"apps": [SINGLE]}) == []
-            assert await warn(api, {"apps": [SINGLE | {"cmd": "serve better", "instances": 0}]}) == []
-
-    asyncio.run(check())
-
-
-def test_the_diagnosis_says_what_would_start_a_second_copy() -> None:
+def test_the_diagnosis_says_why_the_app_waits() -> None:
     world = World()
     world.put(SINGLE)
     world.status(launch(world, host="a3"), TaskState.TASK_UNREACHABLE)
     assert told(world)[2] == (
         "it ran on a3, which is unreachable; its task may still be running there, "
-        "and a restart, release or kill would then start a second copy"
+        "so it waits until the host returns or is removed"
     )

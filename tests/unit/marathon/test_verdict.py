@@ -197,15 +197,30 @@ def test_a_writable_host_path_of_an_app_that_can_move_is_a_warning(volume: Json,
 
 
 @pytest.mark.parametrize(
-    ("change", "mistakes", "warnings"),
-    [({"id": "/shop/renamed"}, ["split-data"], []), ({"instances": 2}, [], ["empty-volume"]), ({"mem": 512}, [], [])],
+    ("instances", "change", "is_refused"),
+    [
+        (1, {"id": "/shop/renamed"}, True),
+        (1, {"instances": 2}, True),
+        (1, {"mem": 512}, False),
+        (1, {"instances": 0}, False),
+        (2, {"instances": 3}, False),
+        (3, {"instances": 2}, False),
+    ],
 )
-def test_an_empty_volume_behind_a_vip_with_data(change: Json, mistakes: list[str], warnings: list[str]) -> None:
+def test_an_empty_volume_behind_a_vip_with_data(instances: int, change: Json, is_refused: bool) -> None:
     ports = [{"containerPort": 80, "labels": VIP}]
-    stored = web({"volumes": [DATA, mount("db-data")], "portMappings": ports}, labels={})
+    stored = web({"volumes": [DATA, mount("db-data")], "portMappings": ports}, labels={}, instances=instances)
     verdict = previewed(stored | change, stored)
-    assert [mistake.code for mistake in verdict.mistakes] == mistakes
-    assert [warning.code for warning in verdict.warnings] == warnings
+    assert ([mistake.code for mistake in verdict.mistakes], verdict.warnings) == (["split-data"] * is_refused, ())
+
+
+@pytest.mark.parametrize(
+    ("labels", "is_refused"), [(LABELS, True), ({}, False), ({"HAPROXY_0_ENABLED": "false"}, False)]
+)
+def test_an_empty_volume_behind_the_ingress(labels: Json, is_refused: bool) -> None:
+    stored = web({"volumes": [DATA, mount("db-data")]}, labels=labels, instances=1)
+    verdict = previewed(stored | {"instances": 2}, stored)
+    assert [mistake.code for mistake in verdict.mistakes] == ["split-data"] * is_refused
 
 
 def test_a_url_may_be_removed_but_not_lost_through_an_ignored_label() -> None:

@@ -20,7 +20,6 @@ from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCod
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 from mesosctl.shared.marathon_model.own_labels import DISPOSABLE_VOLUMES
 
-_UNCOVERED_EFFECT = "what is written there will be lost at the next restart"
 _SNIPPET_BREAK = "\n" + " " * 8
 """Begins a line that users are meant to copy. The commands recognize it by its indentation, and do not wrap it."""
 
@@ -28,16 +27,9 @@ _SNIPPET_BREAK = "\n" + " " * 8
 def list_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield the warnings for the overview of an app or a pod."""
     if paths := find_uncovered_volumes(spec, marathon.instances(spec.id)):
-        message = f"no volume covers the image's VOLUME {', '.join(paths)}, so {_UNCOVERED_EFFECT}"
-        yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_suggest_volumes(paths))
+        message = f"no volume covers the image's VOLUME {', '.join(paths)}, so its data are lost at the next restart"
+        yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=suggest_volumes(paths))
     yield from _warn_of_forced_kills(marathon, spec)
-
-
-def predict_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
-    """Yield a dry run's warning about the paths that the new definition `spec` would leave uncovered."""
-    if paths := find_uncovered_volumes(spec, marathon.instances(spec.id)):
-        message = f"do not cover the image's VOLUME {', '.join(paths)}, so {_UNCOVERED_EFFECT}"
-        yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _suggest_volumes(paths))
 
 
 def warn_of_short_grace(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
@@ -48,13 +40,13 @@ def warn_of_short_grace(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
         yield Finding(Code.SHORT_GRACE, spec.id, "/", message, fix)
 
 
-def _suggest_volumes(paths: Sequence[str]) -> str:
+def suggest_volumes(paths: Sequence[str]) -> str:
     """Return the advice for uncovered paths, with the lines to add to the definition."""
     volumes = [f"- {{containerPath: {_quote(path)}, mode: RW, persistent: {{size: 1024}}}}" for path in paths]
     label = f"{DISPOSABLE_VOLUMES}: {_quote(','.join(paths))}"
     return (
-        f"to keep it, add to container.volumes (size is in MB):{_SNIPPET_BREAK}{_SNIPPET_BREAK.join(volumes)}\n"
-        f"  If it is only a cache, add to labels:{_SNIPPET_BREAK}{label}"
+        f"to keep them, add to container.volumes (size is in MB):{_SNIPPET_BREAK}{_SNIPPET_BREAK.join(volumes)}\n"
+        f"    If they are only a cache, add to labels:{_SNIPPET_BREAK}{label}"
     )
 
 

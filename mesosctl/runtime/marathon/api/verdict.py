@@ -20,16 +20,17 @@ from mesosctl.runtime.marathon.api.context import Context, make_json_response, r
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.forecast import forecast_lack_of_room
 from mesosctl.runtime.marathon.api.image_warnings import warn_of_cached_image
+from mesosctl.runtime.marathon.api.instance_mistakes import check_discarded_data, check_second_copy, check_volume_hosts
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
-from mesosctl.runtime.marathon.api.task_warnings import predict_task_warnings, warn_of_short_grace
+from mesosctl.runtime.marathon.api.task_warnings import warn_of_short_grace
 from mesosctl.shared.marathon_model import RunSpec, ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.verdict import PATH, Change, Code
-from mesosctl.shared.marathon_model.consequences import ClusterServices
+from mesosctl.shared.marathon_model.consequences import ClusterServices, classify_change
 from mesosctl.shared.marathon_model.edits import Presence, read_id, split_into_requests
 from mesosctl.shared.marathon_model.group import find_spec, find_touched_specs
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.review import ChangeReview
-from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host, warn_of_second_copy
+from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host
 
 MAX_REQUESTS = 5000
 """The limit on the groups, pods and jobs in one dry run. Each costs as much as a real API request."""
@@ -67,7 +68,7 @@ class VerdictRoutes:
         """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
 
         To carry out the change, a client would send several API requests. These requests are simulated in order, and
-        each starts from the tree of groups that the previous request has produced. Afterwards, the warnings that depend
+        each starts from the tree of groups that the previous request has produced. Afterwards, the findings that depend
         on the cluster's current state are added.
         """
         admission = TreeAdmission(self._context, request, force=change.force)
@@ -88,43 +89,32 @@ class VerdictRoutes:
                 self._context, request.headers.get(hdrs.AUTHORIZATION), specs
             )
 
-        # Would data be written outside the persistent volumes?
-        for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids}):
-            if spec := find_spec(new_root, id):
-                review.warnings += predict_task_warnings(self._context.marathon, spec)
-
-        # Would restarted instances have enough time to save their data, and get the latest image?
         for spec in filter(None, (find_spec(new_root, id) for id in sorted(restarted_ids))):
-            review.warnings += warn_of_short_grace(self._context.marathon, spec)
-            review.warnings += warn_of_cached_image(self._context.marathon, find_spec(old_root, spec.id), spec)
+            self._review_restart(find_spec(old_root, spec.id), spec, review)
 
-        # What would the loss of a host do to an app that must run only once?
-        for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids, *map(read_id, change.apps)}):
+        submitted_ids = map(read_id, (*change.apps, *change.pods))
+        for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids, *submitted_ids}):
             if spec := find_spec(new_root, id):
-                review.warnings += warn_of_lost_host(find_spec(old_root, id), spec)
+                self._review_placement(find_spec(old_root, id), spec, review)
 
-        # Could a restart start a second copy of a task that still runs on an unreachable host?
-        for id in sorted(restarted_ids):
-            if (
-                (spec := find_spec(new_root, id))
-                and spec.instances
-                and (hosts := self._find_hosts_of_unreplaced_tasks(id))
-            ):
-                review.warnings.append(warn_of_second_copy(id, hosts))
+    def _review_restart(self, before: RunSpec | None, after: RunSpec, review: ChangeReview) -> None:
+        """Record what replacing the instances would do to their data, and whether they would get the latest image."""
+        marathon = self._context.marathon
+        # Scaling restarts instances only if it takes over an unfinished release, and that was decided earlier.
+        if classify_change(before, after) != "scale":
+            review.mistakes += check_discarded_data(marathon, after)
+            review.mistakes += check_second_copy(marathon, after)
+        review.warnings += warn_of_short_grace(marathon, after)
+        review.warnings += warn_of_cached_image(marathon, before, after)
 
-    def _find_hosts_of_unreplaced_tasks(self, app_id: str) -> set[str]:
-        """Return the unreachable hosts on which the app has a task that Marathon will never replace by itself.
-
-        Marathon waits for such a task forever, because the app's `unreachableStrategy` is "disabled". An instance with
-        a volume is ignored: its next task starts on the same agent, so there can be no second copy.
-        """
-        marathon, hosts = self._context.marathon, set()
-        for instance in marathon.instances(app_id):
-            is_lost = instance.condition.unreachable or marathon.agents.is_absent(instance)
-            is_never_replaced = is_lost and instance.app.unreachableStrategy == "disabled"
-            if is_never_replaced and instance.agent and instance.reservation is None:
-                hosts.add(instance.agent.host)
-        return hosts
+    def _review_placement(self, before: RunSpec | None, after: RunSpec, review: ChangeReview) -> None:
+        """Record what the loss of a host would do, and the constraints that existing volumes keep from being met."""
+        review.warnings += warn_of_lost_host(before, after)
+        if before is None or not before.resident:
+            return
+        for constraint in after.constraints:
+            findings = review.warnings if constraint in before.constraints else review.mistakes
+            findings += check_volume_hosts(self._context.marathon, after, constraint)
 
     def _count_instances_with_volumes(self, spec: RunSpec) -> int:
         return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))

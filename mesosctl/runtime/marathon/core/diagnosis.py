@@ -601,7 +601,7 @@ def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined:
     """
     does_or_do, is_or_are = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
-        risk = "its task may still be running there, and a restart, release or kill would then start a second copy"
+        risk = "its task may still be running there, so it waits until the host returns or is removed"
         return Obstacle("unreachable", f"it ran on {_join_names(hosts)}, which {is_or_are} unreachable; {risk}")
 
     if instance.task:

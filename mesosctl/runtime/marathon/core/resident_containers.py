@@ -92,38 +92,44 @@ def with_running_hostname(instance: Instance) -> Instance:
 
 
 def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
-    """Return the `VOLUME` paths of the app's image where the app mounts nothing.
+    """Return the `VOLUME` paths whose data would be lost if the running instances were replaced.
 
-    The paths are known only if one of the instances runs that image. Those in the label `DISPOSABLE_VOLUMES` are left
-    out.
+    Each instance is judged by the image and the mounts that it runs with, whatever `app` defines now. A path is left
+    out if the label `DISPOSABLE_VOLUMES` lists it, either in `app` or in the instance's definition.
+    """
+    uncovered: set[str] = set()
+    for instance in instances:
+        if not (instance.is_running and isinstance(instance.app, App) and get_image(instance.app)):
+            continue
+        declared = _read_container_config(instance).volumes or {}
+        paths = {posixpath.normpath(path)[:_MAX_REPORTED_PATH_LENGTH] for path in declared}
+        paths -= _read_disposable_paths(app) | _read_disposable_paths(instance.app)
+        uncovered.update(path for path in paths if not is_covered(path, instance.app))
+    return sorted(uncovered)[:_MAX_REPORTED_VOLUMES]
+
+
+def is_covered(path: str, app: App) -> bool:
+    """Return whether the app mounts something at a `VOLUME` path of its image.
 
     For example, an image declares `VOLUME /var/lib/db`. A mount at `/var/lib` does not cover this path, because Docker
     still mounts an anonymous volume at `/var/lib/db`. A mount at `/var/lib/db/data` counts as covering the path,
     because the app's author has chosen which part to keep.
     """
-    if not (isinstance(app, App) and get_image(app)):
-        return []
-
-    configs = (_read_container_config(instance) for instance in instances if get_image(instance.app) == get_image(app))
-    declared = next((config.volumes for config in configs if config.volumes), {})
-
-    mounted = [PurePosixPath(path) for path in _list_mount_points(app)]
     # A volume at exactly the declared path always covers that path, even if it is a secret or is read-only.
-    volume_paths = {posixpath.normpath(volume.containerPath) for volume in app.volumes}
-    disposable = {posixpath.normpath(path.strip()) for path in app.labels.get(DISPOSABLE_VOLUMES, "").split(",")}
-    paths = sorted(
-        {posixpath.normpath(path)[:_MAX_REPORTED_PATH_LENGTH] for path in declared} - volume_paths - disposable
-    )
-    uncovered = [path for path in paths if not any(mount.is_relative_to(path) for mount in mounted)]
-    return uncovered[:_MAX_REPORTED_VOLUMES]
+    if any(posixpath.normpath(volume.containerPath) == path for volume in app.volumes):
+        return True
+    return any(PurePosixPath(mount).is_relative_to(path) for mount in _list_mount_points(app))
+
+
+def _read_disposable_paths(app: RunSpec) -> set[str]:
+    return {posixpath.normpath(path.strip()) for path in app.labels.get(DISPOSABLE_VOLUMES, "").split(",")}
 
 
 def _list_mount_points(app: App) -> list[str]:
     """Return the container paths at which the app mounts something that can hold data."""
     paths = [volume.containerPath for volume in app.volumes if volume.secret is None and volume.mode == "RW"]
-    assert app.container
-    assert app.container.docker
-    for parameter in app.container.docker.parameters:
+    docker = app.container.docker if app.container else None
+    for parameter in docker.parameters if docker else ():
         if parameter.key in ("v", "volume"):
             # The value is SOURCE:TARGET[:OPTIONS]. Without a colon it is an anonymous volume, which adds no path.
             paths += parameter.value.split(":")[1:2]

@@ -85,22 +85,26 @@ class Code(StrEnum):
     UNKNOWN_REFERENCE = "unknown-reference"
     """A reference to a dependency, a user, or a variable such as `$PORT1` that does not exist."""
     SPLIT_DATA = "split-data"
-    """A new, empty volume behind a VIP that serves the data of another app."""
+    """A new, empty volume behind an address that serves the data of another app, or of the app's only instance."""
+    UNMET_CONSTRAINT = "unmet-constraint"
+    """A constraint that the agents with the app's volumes do not meet. Instances stay with their volumes."""
+
+    # Probable mistakes of any change that replaces instances, even if the definition stays the same.
+    UNCOVERED_VOLUME = "uncovered-volume"
+    """A running container has no volume at a path that its image declares as a `VOLUME`, so its data would be lost."""
+    MAY_RUN_TWICE = "may-run-twice"
+    """An unreachable task would be replaced, although its `unreachableStrategy` is `disabled`.
+
+    As a warning, this code is about a single-instance app with any other strategy.
+    """
 
     # Warnings.
-    EMPTY_VOLUME = "empty-volume"
-    """A new, empty volume behind a VIP that serves the app's own data."""
     UNPINNED_HOST_PATH = "unpinned-host-path"
     """An app writes to a directory of its host, but may be restarted on another host."""
     NO_ROOM = "no-room"
     """As the agents are now, the new instances could not be placed."""
     NO_EFFECT = "no-effect"
     """A field or label that is ignored without harm."""
-    UNCOVERED_VOLUME = "uncovered-volume"
-    """An app has no volume at a path that its Docker image declares as a `VOLUME`.
-
-    Marathon can report this only if the app already runs that image.
-    """
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
     """A job's cron expression or time zone that is valid, but may not mean what its author thinks."""
     NO_TIME_LIMIT = "no-time-limit"
@@ -117,11 +121,6 @@ class Code(StrEnum):
     """A volume that the image's user may be unable to write to."""
     NOT_REPLACED = "not-replaced"
     """A new single-instance app, which stays down while its host is lost."""
-    MAY_RUN_TWICE = "may-run-twice"
-    """A single-instance app has an `unreachableStrategy` that replaces a task which may still be running.
-
-    This code is also used if the strategy is `disabled`, but the change itself replaces an unreachable task.
-    """
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 
-RISKS = (Code.EMPTY_VOLUME, Code.UNPINNED_HOST_PATH, Code.EXPOSED_SECRET, Code.ABRUPT_STOP, Code.VOLUME_OWNER)
+RISKS = (Code.UNPINNED_HOST_PATH, Code.EXPOSED_SECRET, Code.ABRUPT_STOP, Code.VOLUME_OWNER)
 """The codes of warnings about fields that do take effect, but are risky."""
 
 

@@ -1,7 +1,5 @@
 """`app show` and `app kill` tell when an app may have more copies than it counts."""
 
-import pytest
-
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE
 from tests.helpers.runtime.app_server import serving
 from tests.unit.cli.command_line import run
@@ -41,14 +39,3 @@ def test_replaced_tasks_are_listed_with_a_warning() -> None:
     assert "set unreachableStrategy: disabled" in instances
     assert "single.old on h4" in replaced
     assert "it will be killed if its host returns" in replaced
-
-
-@pytest.mark.parametrize(("state", "warnings"), [("TASK_UNREACHABLE", 1), ("TASK_RUNNING", 0)])
-def test_killing_an_unreachable_task_warns_of_a_second_copy(monkeypatch, state, warnings) -> None:
-    monkeypatch.setitem(APP, "tasks", [{"id": "single.new", "host": "h5", "state": state}])
-    with serving(answer) as marathon:
-        result = run("app", "kill", "single", "h5", "--dry-run", "--marathon", marathon.url)
-
-    assert "would be killed" in result.stdout
-    warning = "/single: h5 is unreachable, and its task there may still be running"
-    assert (result.stdout + result.stderr).count(warning) == warnings

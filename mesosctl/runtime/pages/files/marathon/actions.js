@@ -2,11 +2,11 @@
 
 import { h, number } from "../ui.js";
 import { appPath, change, groupLink, linkTo, parent, podPath, read, WITH_ROLLBACK } from "./api.js";
-import { ask, show } from "./dialog.js";
+import { ask, show, STAY } from "./dialog.js";
 import { definition } from "./definition.js";
 import { mark } from "./fields.js";
 import { createNumberInput, parseNumber } from "./inputs.js";
-import { isAccepted, judge, verdictView } from "./verdict.js";
+import { createGuard, isAccepted, judge, verdictView } from "./verdict.js";
 
 /** Waits for the request, tells the user, and shows the result. */
 async function done(app, text, request) {
@@ -17,20 +17,32 @@ async function done(app, text, request) {
 
 const setInstances = (app, id, instances, force, text) => done(app, text, change("PUT", appPath(id), { body: { instances }, force }));
 
-export const scale = (app, { id, instances }) => scaled(id, instances, (wanted, force) => setInstances(app, id, wanted, force, `Scaling ${id} to ${wanted}.`));
+export const scale = (app, { id, instances }) => scaled(id, instances, {
+  toChange: (wanted) => ({ apps: [{ id, instances: wanted }], partial: true }),
+  act: (wanted, force) => setInstances(app, id, wanted, force, `Scaling ${id} to ${wanted}.`),
+});
 
 /** A pod can only be replaced as a whole. It is read again, so that a change since the dialog opened is not undone. */
-export const scalePod = (app, { id, scaling }) => scaled(id, scaling.instances, async (instances, force) => {
+async function readScaledPod(id, instances) {
   const pod = await read(podPath(id));
-  await done(app, `Scaling ${id} to ${instances}.`, change("PUT", podPath(id), { body: { ...definition(pod), scaling: { ...pod.scaling, instances } }, force }));
+  return { ...definition(pod), scaling: { ...pod.scaling, instances } };
+}
+
+export const scalePod = (app, { id, scaling }) => scaled(id, scaling.instances, {
+  toChange: async (wanted) => ({ pods: [await readScaledPod(id, wanted)] }),
+  act: async (wanted, force) => done(app, `Scaling ${id} to ${wanted}.`, change("PUT", podPath(id), { body: await readScaledPod(id, wanted), force })),
 });
 
-const scaled = (id, instances, act) => askToScale({
-  title: `Scale ${id}`, label: "Instances", initial: instances, whole: true, findMistake: (value) => (value < 0 ? "must be at least 0" : null), act,
+const scaled = (id, instances, steps) => askToScale({
+  title: `Scale ${id}`, label: "Instances", initial: instances, whole: true, findMistake: (value) => (value < 0 ? "must be at least 0" : null), ...steps,
 });
 
-/** Asks for a number, and calls `act(number, force)`. `findMistake(number)` says why a number is out of range. */
-function askToScale({ title, label, initial, whole, findMistake, act }) {
+/**
+ * Asks for a number, and calls `act(number, force)`. `findMistake(number)` says why a number is out of range.
+ * `toChange(number)` gives the `Change` that Marathon checks first.
+ */
+function askToScale({ title, label, initial, whole, findMistake, toChange, act }) {
+  const guard = createGuard();
   const input = createNumberInput({ id: "amount", value: initial, autofocus: true }, whole);
   const box = h("div", { class: "field" }, h("label", { for: "amount" }, label), input);
   let amount = initial;
@@ -40,7 +52,17 @@ function askToScale({ title, label, initial, whole, findMistake, act }) {
     amount = mistake ? undefined : parsed.value;
     mark(box, mistake ? [mistake] : []);
   });
-  show({ title, label: "Scale", size: "small", body: box, ready: () => amount !== undefined, act: (force) => act(amount, force) });
+  show({
+    title,
+    label: "Scale",
+    size: "small",
+    body: [box, guard.view],
+    ready: () => amount !== undefined,
+    async act(force) {
+      const wanted = amount;
+      return (await guard.allows(await toChange(wanted))) ? act(wanted, force) : STAY;
+    },
+  });
   input.select();
 }
 
@@ -70,11 +92,16 @@ export async function resume(app, { id }) {
 
 export function restart(app, spec) {
   const { id, instances } = spec;
+  const guard = createGuard();
   ask({
     title: `Restart ${id}?`,
     text: `Replaces ${number(instances)} ${instances === 1 ? "instance" : "instances"}, following the upgrade strategy.`,
     label: "Restart",
-    act: (force) => done(app, `Restarting ${id}.`, change("POST", `${appPath(id)}/restart`, { query: WITH_ROLLBACK, force })),
+    body: guard.view,
+    async act(force) {
+      if (!(await guard.allows({ restarts: [id] }))) return STAY;
+      return done(app, `Restarting ${id}.`, change("POST", `${appPath(id)}/restart`, { query: WITH_ROLLBACK, force }));
+    },
   });
 }
 
@@ -100,17 +127,20 @@ function destroyed(app, id, path) {
 export function kill(app, id, tasks, killed) {
   const smaller = h("input", { type: "checkbox", id: "smaller" });
   const one = tasks.length === 1;
+  const guard = createGuard();
   ask({
     title: one ? `Kill ${tasks[0]}?` : `Kill ${number(tasks.length)} instances of ${id}?`,
     text: "New instances replace the killed ones unless you scale the app down.",
     label: "Kill",
     kind: "danger",
-    body: h("p", {}, h("label", { for: "smaller", class: "check" }, smaller, one ? "Also scale down by one" : `Also scale down by ${number(tasks.length)}`)),
+    body: [h("p", {}, h("label", { for: "smaller", class: "check" }, smaller, one ? "Also scale down by one" : `Also scale down by ${number(tasks.length)}`)), guard.view],
     async act(force) {
+      // Replacing instances has the dangers of a restart.
+      if (!smaller.checked && !(await guard.allows({ restarts: [id] }))) return STAY;
       const query = smaller.checked ? { scale: true } : {};
       await change("POST", "v2/tasks/delete", { body: { ids: tasks }, query, force });
       killed();
-      await done(app, one ? `Killing ${tasks[0]}.` : `Killing ${number(tasks.length)} instances of ${id}.`);
+      return done(app, one ? `Killing ${tasks[0]}.` : `Killing ${number(tasks.length)} instances of ${id}.`);
     },
   });
 }
@@ -172,6 +202,7 @@ export function scaleGroup(app, id) {
     initial: 2,
     whole: false,
     findMistake: (factor) => (factor <= 0 ? "must be more than 0" : null),
+    toChange: (factor) => ({ groups: [{ id, scaleBy: factor }] }),
     act: (factor, force) => done(app, `Scaling the apps of ${id} by ${factor}.`, change("PUT", `v2/groups${id}`, { body: { scaleBy: factor }, force })),
   });
 }

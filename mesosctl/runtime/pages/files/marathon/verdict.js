@@ -43,11 +43,15 @@ function consequences(of) {
   return facts([[of.id, action(of)], ...rows, ...(of.notes ?? []).map((note) => ["Note", note])]);
 }
 
+const mistakesView = (mistakes) => h("section", { class: "card bad", "aria-label": "Probable mistakes" },
+  h("h3", {}, counted(mistakes.length, "probable mistake")),
+  findings(mistakes),
+  h("label", { class: "check" }, h("input", { type: "checkbox", name: "accept" }), "Deploy it anyway"));
+
 /** The verdict for people. With mistakes it has a checkbox named `accept`, with which the user overrules them. */
 export function verdictView({ mistakes, warnings, consequences: all, overridden }) {
-  const accept = h("label", { class: "check" }, h("input", { type: "checkbox", name: "accept" }), "Deploy it anyway");
   return [
-    mistakes.length ? h("section", { class: "card bad", "aria-label": "Probable mistakes" }, h("h3", {}, counted(mistakes.length, "probable mistake")), findings(mistakes), accept) : null,
+    mistakes.length ? mistakesView(mistakes) : null,
     warnings.length ? h("section", { class: "card wait", "aria-label": "Warnings" }, h("h3", {}, counted(warnings.length, "warning")), findings(warnings)) : null,
     h("section", { class: "card", "aria-label": "Consequences" },
       h("h3", {}, "Consequences"),
@@ -58,3 +62,21 @@ export function verdictView({ mistakes, warnings, consequences: all, overridden 
 
 /** Whether the mistakes that `verdictView` shows within an element, if any, have been accepted. */
 export const isAccepted = (element) => element.querySelector("[name=accept]")?.checked ?? true;
+
+/**
+ * For a dialog without a review step. `allows(wanted)` says whether a `Change` may be made: it has no probable mistakes,
+ * or the user has accepted them. Otherwise it shows them in `view`. Refusals are left to the real request.
+ */
+export function createGuard() {
+  const view = h("div", { class: "review" });
+  let shown = "";
+
+  async function allows(wanted) {
+    const { mistakes } = await change("POST", "v2/verdict", { body: { ...wanted, force: true } });
+    const question = JSON.stringify([wanted, mistakes]);
+    if (question !== shown) view.replaceChildren(...(mistakes.length ? [mistakesView(mistakes)] : []));
+    shown = question;
+    return isAccepted(view);
+  }
+  return { view, allows };
+}
