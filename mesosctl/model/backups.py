@@ -28,8 +28,9 @@ class Backups:
     require_volumes: bool = setting(
         True,
         BOOLEAN,
-        "Count only backups that include all persistent volumes.",
-        cautions=[Caution(is_removed, "A backup without the volumes will raise no alert.")],
+        "With `false`, a backup may leave out the persistent volumes without asking or failing, and counts for "
+        "`every`.",
+        cautions=[Caution(is_removed, "A backup without the volumes will succeed, and raise no alert.")],
     )
 
     @property

@@ -11,8 +11,8 @@ from mesosctl.cli.backup.files import contents_document, open_backup
 from mesosctl.cli.envelope import conclude
 from mesosctl.cli.screen import echo
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.operations.backup import contents
-from mesosctl.support.text import plural
+from mesosctl.operations.backup import contents, instances
+from mesosctl.support.text import list_some, plural
 
 
 def check_option(write_backup: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
@@ -29,7 +29,9 @@ def check_option(write_backup: Callable[..., ExitCode]) -> Callable[..., ExitCod
         archive, secret = open_backup(file, passphrase)
         contents.verify_volumes(file, archive, secret)
         kind = f"a backup with {plural(len(archive.volumes), 'volume')}" if archive.data else "a state export"
-        echo(f"{file} is intact: {kind}, made from {archive.cluster} on {archive.when} by {archive.by}", escape=True)
+        omitted = sorted({volume.app for volume in instances.find_omitted_volumes(archive)})
+        state = f"intact, but lacks the volumes of {list_some(omitted, 'in all')}" if omitted else "intact"
+        echo(f"{file} is {state}: {kind}, made from {archive.cluster} on {archive.when} by {archive.by}", escape=True)
         return conclude(ExitCode.OK, lambda: contents_document(file, archive))
 
     return command

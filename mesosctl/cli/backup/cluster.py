@@ -40,6 +40,7 @@ from mesosctl.cli.output.orphaned_workloads import build_losses_document, format
 from mesosctl.cli.output.tasks_and_volumes import build_endangered_document, format_byte_size, format_endangered_entry
 from mesosctl.cli.output.transfer import describe_pause_length, show_transfer_progress
 from mesosctl.cli.perform import perform_locally
+from mesosctl.cli.questions import is_attended, offer
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, RefusedError, UsageError
@@ -61,7 +62,6 @@ ACCEPTABLE_LOSSES = (
     "lost-apps",
     "lost-settings",
     "lost-volumes",
-    "empty-volumes",
     "lost-features",
     "gained-rights",
     "split-data",
@@ -114,13 +114,16 @@ def backup(
     at a time, copies its volumes on their host, and waits until the instance is ready again. If the disk has too little
     free space for that copy, the instance stays stopped until its volumes have been transferred.
 
+    If volumes exist and you pass neither option, mesosctl asks. With --yes or in a script, it writes FILE without them,
+    and exits with 1. To leave them out on purpose, set `backups.require_volumes: false` in the inventory.
+
     If an instance does not come back, or a host with volumes is down, the backup is partial and the command exits with
     1. While such a host is down, mesosctl stops only the apps that you pass to --volume. With --keep, a partial
     backup goes to FILE.partial, and is counted separately.
 
     \b
     Examples:
-      mesosctl backup cluster.backup
+      mesosctl backup cluster.backup --volumes
       mesosctl backup cluster.backup --volumes --keep 7 --passphrase env:PHRASE
       mesosctl backup cluster.backup --check
     """
@@ -143,12 +146,19 @@ def backup(
     content_lines = [*_describe_cluster_data(data), *local_lines]
     ask_passphrase = partial(read_new_passphrase, passphrase)
 
+    undecided = [] if selection else saving.list_apps_with_required_volumes(session.cluster, archive)
+    if undecided and is_attended() and not (yes or dry_run):
+        question = f"Include the volumes of {list_some(undecided, 'in all')}? Each instance will stop briefly"
+        selection, undecided = ("/",) if offer(question) else (), []
+    shortfall = saving.find_shortfall(session.cluster, archive, undecided)
+
     if not selection:
         content_lines += _describe_omitted_volumes(archive)
         save = saving.SaveFile(file, archive, ask_passphrase, keep, partial(saving.record_on_hosts, session.context))
-        return perform_locally(
-            save, SaveView(file, lambda plan: content_lines, ADVICE_AFTER_BACKUP, keep=keep), yes=yes, dry_run=dry_run
+        save_view: SaveView[saving.SavePlan] = SaveView(
+            file, lambda plan: content_lines, ADVICE_AFTER_BACKUP, keep=keep, shortfall=shortfall
         )
+        return perform_locally(save, save_view, yes=yes, dry_run=dry_run)
 
     treat_termination_as_interrupt()
     operation = BackUpWithVolumes(
@@ -163,7 +173,12 @@ def backup(
         meter=show_transfer_progress,
     )
     view = SaveVolumesView(
-        file, lambda plan: [*content_lines, *_describe_volume_plan(plan)], ADVICE_AFTER_BACKUP, operation, keep=keep
+        file,
+        lambda plan: [*content_lines, *_describe_volume_plan(plan)],
+        ADVICE_AFTER_BACKUP,
+        operation,
+        keep=keep,
+        shortfall=shortfall,
     )
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
@@ -236,8 +251,8 @@ def _describe_volume(volume: SavedVolume) -> str:
     metavar="REFUSAL",
     multiple=True,
     help="Continue despite the refusal with this id. You can accept losing apps, secrets, masters' settings or "
-    "volumes that are not in the backup, starting apps without the data that a partial backup lacks, or the "
-    f"differences of another Mesos. The ids are {', '.join(ACCEPTABLE_LOSSES)}.",
+    "volumes that are not in the backup, or the differences of another Mesos. "
+    f"The ids are {', '.join(ACCEPTABLE_LOSSES)}.",
 )
 @click.option(
     "--replace-volume",
@@ -278,7 +293,7 @@ def restore(
     released. If apps, settings or volumes would be lost, the command refuses to run unless you pass --accept.
 
     A volume that no longer exists is filled from the backup before its app starts. A volume that still exists keeps its
-    data.
+    data. If the backup lacks the data of a missing volume, its instance stays stopped, and the command exits with 1.
 
     A backup of the Mesos that comes with mesosctl can also be restored to an empty cluster of Apache Mesos or Clusterd.
     The schedules of jobs are then disabled.
@@ -344,7 +359,6 @@ def restore(
         made=archive.when,
         keys=secret_keys.extract_keys(archive),
         saved=saved_volumes,
-        unsaved=archive.unsaved,
         replaced=replaced,
         logins=logins,
     )
@@ -383,6 +397,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         apps = plural(len(trees.list_app_versions(self.data)), "app")
         volumes = f" and {plural(len(outcome.filled), 'volume')}" if outcome.filled else ""
         echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
+        outcome.require_complete()
 
     def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:
         """Return the JSON document: the backup's contents and, if there is a plan, the effects of the restore.
@@ -393,15 +408,14 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.count_running_tasks(self.data))}
 
         if plan:
-            # The plan predicts which volumes will be empty or filled, and the outcome tells which really are. Prefer
-            # the outcome.
+            # The plan predicts what will be held or filled, and the outcome tells what really is.
             latest, migration = outcome or plan, plan.migration
             fields |= {
                 **build_losses_document(plan.losses),
                 **build_endangered_document(plan.cost.endangered),
                 "resumed": plan.resumed,
                 "lost": {"apps": list(plan.lost.apps), "settings": list(plan.lost.settings)},
-                "empty_volumes": list(latest.empty_volumes),
+                "held_apps": sorted(set(latest.held.values())),
                 "filled_volumes": list(map(saved_volume_document, latest.filled)),
                 "ending_runs": [{"job": job, "run": run} for job, run in plan.ending_runs],
                 "lost_features": list(map(asdict, migration.lost_features)) if migration else [],
@@ -508,9 +522,9 @@ def _describe_restore_plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     yield from format_losses(plan.losses)
     for job, run in plan.ending_runs:
         yield click.style(f"the run {run} of the job {job} will end", fg="red")
-    if plan.empty_volumes:
-        empty = list_some(plan.empty_volumes, "in all")
-        yield click.style(f"{empty}: will start with an empty volume, because no agent has its old one", fg="yellow")
+    if held := sorted(set(plan.held.values())):
+        text = f"{list_some(held, 'in all')}: will stay stopped, because neither the backup nor an agent has a volume"
+        yield click.style(text, fg="yellow")
 
     if plan.starts_zookeeper:
         yield "ZooKeeper will be started first"

@@ -19,7 +19,7 @@ from mesosctl.cli.output.tasks_and_volumes import format_byte_size
 from mesosctl.cli.questions import ask_secret
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import View
-from mesosctl.errors import UsageError
+from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, generations, previous, sealed
 from mesosctl.operations.backup.contents import Contents, SavedVolume
@@ -123,6 +123,8 @@ class SaveView[S: SavePlan](View[S, BackupWritten]):
     """A function that takes the plan, and returns the lines that describe what the file will contain."""
     next_step: str
     keep: int | None = field(default=None, kw_only=True)
+    shortfall: MesosctlError | None = field(default=None, kw_only=True)
+    """The error with which the command ends after it has written the file."""
 
     def show_plan(self, plan: S, *, dry_run: bool) -> None:
         path = generations.choose_path(self.file, plan.contents, self.keep)
@@ -138,6 +140,8 @@ class SaveView[S: SavePlan](View[S, BackupWritten]):
         for line in outcome.stored.describe_cleanup():
             echo(line)
         echo(f"Wrote {self.file} ({format_byte_size(outcome.size)}). {self.next_step}")
+        if self.shortfall:
+            raise self.shortfall
 
     def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
         """Return the JSON fields that describe the file.

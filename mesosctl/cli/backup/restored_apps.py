@@ -83,6 +83,7 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             echo(
                 f"warning: the secret {name} differs from the backup's. {_advise_on_mismatched_secret(name)}", err=True
             )
+        plan.require_complete()
 
     def show_nothing_to_do(self, plan: RestoreAppsPlan) -> None:
         """Say that nothing was changed, and whether the backup could bring back data that an app has lost."""
@@ -251,12 +252,10 @@ def _suggest_next_step(app: AppPlan) -> str:
     """Return what the user has to do to get a restored app running, or "" if the user need not do anything."""
     id = app.saved.id
     scale = f"mesosctl app scale {id} {app.saved.spec.instances}"
-    if app.obstacle is Obstacle.NO_DATA:
-        return f"{id} has no data yet. Next: `mesosctl volume restore` or `volume import` if you have any, then {scale}"
     if app.obstacle is Obstacle.OTHER_MESOS:
         return f"{id} is scaled to 0. Next: apply a corrected definition"
 
-    needs_scaling_up = not app.instances and app.saved.spec.instances
+    needs_scaling_up = not app.instances and app.saved.spec.instances and not app.obstacle
     return f"{id} is scaled to 0. Next: {scale}" if app.refill and needs_scaling_up else ""
 
 

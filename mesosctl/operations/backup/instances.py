@@ -6,7 +6,8 @@ from the backup, before any task starts on them.
 
 An instance that needs filling is therefore written with a "hold": Marathon creates its volumes, but starts no task
 until the restore releases the hold. The hold's `reason` is a text that identifies the backup, so an interrupted restore
-can recognize its holds later.
+can recognize its holds later. If the backup lacks the data of a lost volume, the instance gets the same hold as one
+whose host was removed, and stays stopped after the restore.
 
 In this module, `backup` is the state from the backup file, and `present` is the cluster's current state. `on_agents`
 lists the volumes and tasks that the agents report.
@@ -14,14 +15,14 @@ lists the volumes and tasks that the agents report.
 
 import json
 import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from msgspec.structs import replace
 
 from mesosctl.operations.backup import trees
-from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance, Znode
+from mesosctl.operations.backup.contents import Contents, Data, Znode
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD
 
 Record = Mapping[str, Any]
@@ -97,22 +98,13 @@ def find_omitted_volumes(contents: Contents) -> list[OwnedVolume]:
     return [volume for volume in list_volumes(contents.data) if volume.id not in saved] if contents.data else []
 
 
-def find_instances_starting_empty(
-    unsaved: Sequence[UnsavedInstance], restored: Data, present: Data, on_agents: trees.OnAgents
-) -> list[UnsavedInstance]:
-    """Return the instances that will start with empty volumes after a partial backup is restored.
-
-    `unsaved` lists the instances whose volumes the backup lacks. Such an instance starts empty if the cluster has lost
-    its volumes too. `restored` is the state that the restore writes.
-    """
-    known_agents = trees.list_agent_ids(present)
-    ids_with_volumes = {
-        id
-        for _, id, instance in trees.iter_instances(restored)
-        if _has_volumes(instance) and trees.can_stay(instance, known_agents, on_agents)
+def find_apps_awaiting_restore(data: Data) -> dict[str, str]:
+    """Return the app of each instance that is held because its volumes were lost, by the instance's id."""
+    return {
+        id: instance["app"][0]
+        for _, id, instance in trees.iter_instances(data)
+        if instance["goal"] != "Decommissioned" and awaits_restore(instance)
     }
-    held_ids = {id for _, id, record in trees.iter_instances(restored) if awaits_restore(record)}
-    return [instance for instance in unsaved if instance.instance not in ids_with_volumes | held_ids]
 
 
 def find_unfilled_instances(data: Data, reason: str = HOLD_REASON_PREFIX) -> set[str]:
@@ -128,7 +120,8 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
 
     If an instance has moved to other volumes since the backup, the result refers to its present volumes. An instance
     whose volumes are in the backup is put on hold for filling in three cases: its volumes are lost, an earlier restore
-    left them unfilled, or `filling.replaced` lists the instance.
+    left them unfilled, or `filling.replaced` lists the instance. An instance whose volumes are neither in the backup
+    nor in the cluster is held until the operator restores it or starts it empty.
     """
     # Instances belong to Marathon's framework id in Mesos. If Marathon gets another id through the restore, its present
     # instances are of no use.
@@ -160,6 +153,10 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
             if is_lost:
                 instance = _strip_placement(instance, present_instance)
             instance = {**instance, "hold": {"reason": filling.reason}}
+        elif is_lost and _has_volumes(instance) and instance["goal"] != "Decommissioned":
+            # If the instance were left out, Marathon would replace it by one with empty volumes.
+            hold = {"reason": LOST_VOLUME_HOLD, "host": instance["agent"]["host"]}
+            instance = {**_strip_placement(instance, present_instance), "hold": hold}
 
         if instance != stored:
             nodes[path] = Znode(json.dumps(instance).encode())

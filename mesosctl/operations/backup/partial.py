@@ -10,9 +10,8 @@ from enum import StrEnum
 
 from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
-from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, UnsavedInstance
-from mesosctl.operations.backup.instances import awaits_restore
+from mesosctl.operations.backup.instances import find_apps_awaiting_restore
 from mesosctl.operations.backup.saving import BackupWritten
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, advise_finishing_restore
 from mesosctl.support.text import host_list, list_some
@@ -117,6 +116,5 @@ def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
 
 def list_lost_instances(data: Data) -> Iterator[UnsavedInstance]:
     """Yield the instances that await a restore. A backup without them must not displace the one that has their data."""
-    for _, id, record in trees.iter_instances(data):
-        if record["goal"] != "Decommissioned" and awaits_restore(record):
-            yield UnsavedInstance(app=record["app"][0], instance=id, host="", reason=Gap.LOST)
+    for id, app in find_apps_awaiting_restore(data).items():
+        yield UnsavedInstance(app=app, instance=id, host="", reason=Gap.LOST)

@@ -16,7 +16,7 @@ from mesosctl.engine.command import run_command
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.status.disasters import detect_lost_data
 from mesosctl.inventory.load import read
-from mesosctl.model import DeclaredCluster, Host, Secret
+from mesosctl.model import Cluster, DeclaredCluster, Host, Secret
 from mesosctl.operations.backup import control_machine, generations, instances, sealed, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.base import Outcome, Plan
@@ -27,6 +27,7 @@ from mesosctl.operations.storage.volume_reading import Pause
 from mesosctl.problems.refusals import refuse
 from mesosctl.security import users
 from mesosctl.settings.problem import InvalidInventory
+from mesosctl.support.text import list_some
 from mesosctl.tasks.monitoring import last_backup
 
 
@@ -78,12 +79,37 @@ def record_written(stored: generations.StoredBackup, contents: Contents, pauses:
     return BackupWritten(contents=contents, size=stored.path.stat().st_size, stored=stored, pauses=pauses)
 
 
+def list_apps_with_required_volumes(cluster: DeclaredCluster, contents: Contents) -> list[str]:
+    """Return the apps whose volumes a backup leaves out, unless the inventory allows that."""
+    omitted = instances.find_omitted_volumes(contents) if cluster.backups.require_volumes else ()
+    return sorted({volume.app for volume in omitted})
+
+
+def find_shortfall(cluster: Cluster, contents: Contents, omitted_apps: Sequence[str]) -> MesosctlError | None:
+    """Return the error for a backup that is worth writing, but lacks something that the operator has not given up.
+
+    `omitted_apps` are the apps whose volumes are left out although nobody has decided so.
+    """
+    if omitted_apps:
+        return MesosctlError(
+            f"the backup was written, but lacks the volumes of {list_some(omitted_apps, 'in all')}",
+            fix="add --volumes, which stops each instance briefly. To leave them out on purpose, set "
+            "`backups.require_volumes: false` in the inventory",
+        )
+    has_secrets = contents.data and trees.list_secrets(contents.data)
+    if has_secrets and cluster.marathon.secrets and not secret_keys.extract_keys(contents):
+        return MesosctlError(
+            "the backup was written, but lacks the key of the apps' secrets, without which they cannot be restored",
+            fix="make a host of Marathon reachable over SSH, and run this again",
+        )
+    return None
+
+
 def record_on_hosts(context: ClusterReader, contents: Contents) -> None:
     """Store the time of a complete backup on the hosts. A failure is only a warning, because the backup is good."""
-    backups = context.cluster.backups
-    if not backups.every or contents.unsaved:
+    if not context.cluster.backups.every or contents.unsaved:
         return
-    if backups.require_volumes and instances.find_omitted_volumes(contents):
+    if list_apps_with_required_volumes(context.cluster, contents):
         context.events.warn(
             "This backup lacks volumes, so it does not count for `backups.every`. "
             "Add --volumes, or set `backups.require_volumes: false`"

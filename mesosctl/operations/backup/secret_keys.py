@@ -24,8 +24,7 @@ _INSTALL_KEYS_STEP = Step(Stage("secret-keys", "Keys of the apps' secrets", ()),
 def fetch(context: ClusterReader, data: Data) -> None:
     """Copy the keys from Marathon's hosts to this machine, so that a backup includes them.
 
-    `data` is the cluster's data from ZooKeeper. Nothing is done if that data has no secrets. Prints a warning if there
-    are secrets but no key is found. Raises MesosctlError.
+    `data` is the cluster's data from ZooKeeper. Nothing is done if that data has no secrets. Raises MesosctlError.
     """
     marathons = context.cluster.with_role(Role.MARATHON)
     if not (marathons and trees.list_secrets(data)):
@@ -34,11 +33,7 @@ def fetch(context: ClusterReader, data: Data) -> None:
     # `gather` asks the hosts over SSH for their state (`run.facts`), which includes their keys.
     with context.on(*marathons).open_run() as run:
         run.gather()
-    if not secret_key_file.add_secret_keys(context.cluster, run.facts, store=True).secret_keys:
-        context.events.warn(
-            "Neither this machine nor a reachable host of Marathon has the key of the apps' secrets. This backup "
-            "cannot bring them back without it."
-        )
+    secret_key_file.add_secret_keys(context.cluster, run.facts, store=True)
 
 
 def extract_keys(contents: Contents) -> SecretKeys:

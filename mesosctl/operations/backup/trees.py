@@ -18,7 +18,7 @@ releases any volume that belongs to no instance.
 import json
 import zlib
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
@@ -289,10 +289,10 @@ def iter_instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
             yield path, key.removeprefix(INSTANCE), _decode_value(node)
 
 
-def count_running_tasks(data: Data) -> Counter[str]:
-    """Return the number of running instances of each app and pod."""
-    running = (instance for _, _, instance in iter_instances(data) if instance["condition"] == "Running")
-    return Counter(str(instance["app"][0]) for instance in running)
+def count_running_tasks(data: Data, except_for: Collection[str] = ()) -> Counter[str]:
+    """Return the number of running instances of each app and pod. `except_for` has the ids of instances to skip."""
+    counted = (instance for _, id, instance in iter_instances(data) if id not in except_for)
+    return Counter(str(instance["app"][0]) for instance in counted if instance["condition"] == "Running")
 
 
 def collect_instance_ids(data: Data) -> InstanceIds:
@@ -352,15 +352,6 @@ def find_damage(data: Data) -> str:
     return ""
 
 
-def find_apps_without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
-    """Return the ids of the backup's apps in which some instance's volumes no longer exist on any agent."""
-    agent_ids = list_agent_ids(present)
-    with_volumes = (instance for _, _, instance in iter_instances(backup) if instance.get("reservation"))
-    return sorted(
-        {str(instance["app"][0]) for instance in with_volumes if not can_stay(instance, agent_ids, on_agents)}
-    )
-
-
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
     """Replace the masters' state with the state from a backup, and add the other programs' trees named in `others`.
 
@@ -379,8 +370,8 @@ def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: 
         zookeeper.write(cluster.mesos.zk_path, nodes, last=REGISTRY)
 
 
-def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
-    """Replace Marathon's state with the state from a backup, and return the apps whose volumes are missing.
+def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agents: OnAgents = NOT_ASKED) -> None:
+    """Replace Marathon's state with the state from a backup.
 
     Call this only after the agents have registered with the masters. Otherwise their instances would be left out.
     """
@@ -391,7 +382,6 @@ def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agen
             # Write the framework id first. If the restore is interrupted, the next attempt then chooses the same id.
             zookeeper.put(cluster.marathon.zk_path + path, node.data)
     zookeeper.write(cluster.marathon.zk_path, nodes, last=REGISTRY)
-    return find_apps_without_volumes(backup, present, on_agents)
 
 
 def build_master_nodes(backup: Data, present: Data) -> Nodes:

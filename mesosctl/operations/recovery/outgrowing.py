@@ -265,7 +265,7 @@ def _list_left_behind(
     # The subscribers' URLs are not listed, because they may contain passwords.
     subscribers = ["event subscribers"] if records.get(trees.SUBSCRIBERS) else []
     candidates = (
-        Difference("volumes will be empty, because the backup lacks their data; back up with --volumes", unsaved),
+        Difference("will stay stopped, because the backup lacks their volumes; back up with --volumes", unsaved),
         Difference("users cannot log in; there is only the administrator's login", logins.users),
         Difference("images will be pulled without a login, unless agents have a docker_config", logins.registries),
         Difference(

@@ -28,7 +28,7 @@ from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN_SECRETS_ADVICE
 from mesosctl.operations.agents.drain import find_drained_hosts
 from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
-from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance
+from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.recovery_steps import (
     STAGES_BEFORE_MARATHON,
     make_client_stop_steps,
@@ -44,6 +44,7 @@ from mesosctl.operations.recovery import orphaned_workloads, outgrowing
 from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.storage import fill_cost
 from mesosctl.operations.storage.fill_cost import Fill, FillCost
+from mesosctl.operations.storage.lost_volumes import make_missing_data_error
 from mesosctl.operations.storage.volume_data import locate_previous_contents
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
@@ -55,7 +56,6 @@ from mesosctl.transport import TransportError
 
 # The ids of the refusals, for `--accept`.
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
-EMPTY_VOLUMES = "empty-volumes"
 
 # The advice that is shown after the different failures.
 NOT_STOPPED = (
@@ -81,10 +81,8 @@ class RestorePlan(Plan):
     """
     lost: trees.RestoreLosses
     """What is lost in ZooKeeper: the apps and settings that the backup lacks, or has in another version."""
-    empty_volumes: Sequence[str]
-    """The apps that will start with an empty volume, because no agent of this cluster has their old volume."""
-    unsaved: Sequence[UnsavedInstance] = ()
-    """The instances that will start empty because the backup is partial."""
+    held: Mapping[str, str] = field(default_factory=dict)
+    """The app of each instance that will stay stopped, by its id. Neither the backup nor an agent has its data."""
     starts_zookeeper: bool = False
     """Whether ZooKeeper has to be started first. If so, the plan was made without reading ZooKeeper's data."""
     workloads: Workloads = field(default_factory=Workloads)
@@ -132,10 +130,15 @@ class RestorePlan(Plan):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restored(Outcome):
-    """The result of a restore: the apps that started with an empty volume, and the volumes that were filled."""
+    """The result of a restore: the instances that stay stopped, as in the plan, and the volumes that were filled."""
 
-    empty_volumes: Sequence[str]
+    held: Mapping[str, str]
     filled: Sequence[SavedVolume] = ()
+
+    def require_complete(self) -> None:
+        """Raise MesosctlError if an instance still waits for its data."""
+        if self.held:
+            raise make_missing_data_error(self.held.values())
 
 
 class RestoreRefusal(SafetyRefusal):
@@ -158,8 +161,6 @@ class Restore(Operation[RestorePlan, Restored]):
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
     """The contents of the persistent volumes in the backup, or None if the backup has no volumes."""
-    unsaved: Sequence[UnsavedInstance] = ()
-    """The instances whose volumes are missing from a partial backup."""
     replaced: Collection[str] = ()
     """The apps and groups whose volumes are overwritten with the backup's data, even if the volumes still exist."""
     logins: outgrowing.OldLogins = field(default_factory=outgrowing.OldLogins)
@@ -216,7 +217,7 @@ class Restore(Operation[RestorePlan, Restored]):
                 resumed=True,
                 others=[],
                 lost=no_losses,
-                empty_volumes=[],
+                held=instances.find_apps_awaiting_restore(present),
                 filled=unfilled,
                 fills=self._plan_fills(context.cluster, present),
                 only_volumes_remain=True,
@@ -240,9 +241,6 @@ class Restore(Operation[RestorePlan, Restored]):
         # ZooKeeper may have lost an app whose tasks still run on the agents. If the backup lacks that app too, count it
         # as lost.
         unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.list_app_versions(backup).keys()
-        # Missing volumes can be identified only if all agents are known. That is the case if ZooKeeper lists the
-        # agents, or if every agent has answered.
-        knows_agents = trees.list_agent_ids(present) or not workloads.unasked
 
         return RestorePlan(
             question=question,
@@ -250,10 +248,7 @@ class Restore(Operation[RestorePlan, Restored]):
             starts_zookeeper=not zookeeper_serves,
             others=trees.find_missing_trees(backup, present) if interrupted_trees is None else interrupted_trees,
             lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
-            empty_volumes=trees.find_apps_without_volumes(restored_data, present, workloads.summary)
-            if knows_agents
-            else [],
-            unsaved=instances.find_instances_starting_empty(self.unsaved, restored_data, present, workloads.summary),
+            held=instances.find_apps_awaiting_restore(restored_data),
             workloads=workloads,
             losses=agent_losses,
             ending_runs=sorted(trees.list_active_runs(present) - trees.list_active_runs(backup)),
@@ -341,11 +336,11 @@ class Restore(Operation[RestorePlan, Restored]):
             plan = self._build_plan(context, zookeeper_serves=True)
             check_lost(plan, context.accepted, self.made, "nothing was restored")
 
-        apps_with_empty_volume: Sequence[str] = ()
+        held = plan.held
         if plan.only_volumes_remain:
             run_steps(context, services.make_start_steps(), NOT_FILLED)
         else:
-            apps_with_empty_volume = self._restore_state(plan, context)
+            held = self._restore_state(plan, context)
         self._fill_volumes(plan, context)
 
         # An instance on a drained agent may be unable to start, so `await_tasks` needs to know each app's drained
@@ -358,19 +353,19 @@ class Restore(Operation[RestorePlan, Restored]):
         with context.apis() as apis:
             await_tasks(
                 apis.marathon,
-                trees.count_running_tasks(data),
+                trees.count_running_tasks(data, except_for=held),
                 context.events.say,
                 defined=trees.list_app_versions(data),
                 drained=drained_by_app,
             )
         if self.saved:
             self.saved.open_progress(context).forget({volume.app for volume in self.saved.volumes})
-        return Restored(empty_volumes=apps_with_empty_volume, filled=plan.filled)
+        return Restored(held=held, filled=plan.filled)
 
-    def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> list[str]:
+    def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> dict[str, str]:
         """Stop the services, write the backup to ZooKeeper, and start the services again.
 
-        Returns the apps that start with an empty volume.
+        Returns the instances that stay stopped, like `RestorePlan.held`.
 
         The masters are restored and started before Marathon's state is written. An instance from the backup is kept
         only if its agent may still exist, and the list of agents is complete only once the agents have registered with
@@ -387,16 +382,12 @@ class Restore(Operation[RestorePlan, Restored]):
 
         with _open_for_writing(context, "Marathon's state") as zookeeper:
             data = self._fit_to_cluster(backup, trees.read_all(zookeeper, cluster), plan.workloads, plan.already_filled)
-            empty_apps = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
-        if empty_apps:
-            context.events.say(
-                f"{list_some(empty_apps, 'in all')}: will start with an empty volume, because no agent has its old one"
-            )
+            trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
 
         remaining_steps = [step for step in start_steps if step.stage.name not in STAGES_BEFORE_MARATHON]
         run_steps(context, remaining_steps, NOT_FILLED if plan.filled else NOT_STARTED)
         orphaned_workloads.await_release(context, plan.losses)
-        return empty_apps
+        return instances.find_apps_awaiting_restore(data)
 
     def _fill_volumes(self, plan: RestorePlan, context: ClusterWriter) -> None:
         if not self.saved:
@@ -500,10 +491,6 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     if plan.lost.settings and not plan.resumed:
         text = f"{lost_intro}: {list_some(plan.lost.settings, 'in all')}"
         losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
-    if apps := sorted({instance.app for instance in plan.unsaved}):
-        text = f"the backup of {made} is partial, and these would start with empty volumes: {list_some(apps, 'in all')}"
-        advice = "restore a complete backup, such as FILE instead of FILE.partial, or FILE.kept-DATE-TIME"
-        losses.append(Problem(EMPTY_VOLUMES, (), text, advice, apps=tuple(apps), may_be_accepted=True))
     if plan.migration and not plan.only_volumes_remain:
         losses += plan.migration.find_refusals()
     losses += plan.losses.find_refusals(f"the backup of {made} does not know of newer volumes")

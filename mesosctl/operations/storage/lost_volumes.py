@@ -3,13 +3,13 @@
 `volume_moves.give_up_volumes` sets the hold. `restore --app` and `volume import` end it after filling new volumes.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from mesosctl.apps.inspection.lookup import absolute
 from mesosctl.apps.operations.volume_plan import VolumePlan
 from mesosctl.clients.residents import Residents, select_bound_to
-from mesosctl.errors import RefusedError
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
@@ -17,6 +17,7 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_moves import list_agent_hostnames, plan_giving_up
 from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings
+from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import list_some, plural
@@ -66,6 +67,16 @@ def require_holding_servers(context: ClusterReader) -> None:
     for host in context.cluster.with_role(Role.MARATHON):
         if not find_runtime_version(context.cluster, context.facts[host.name]):
             raise RefusedError(_CANNOT_HOLD, where=host.name, fix=f"{_START_EMPTY_ADVICE}, and restore them afterwards")
+
+
+def make_missing_data_error(held_apps: Iterable[str]) -> MesosctlError:
+    """Return the error of a restore that has left instances of these apps stopped, because it lacks their data."""
+    apps = sorted(set(held_apps))
+    return MesosctlError(
+        f"{list_some(apps, 'in all')}: kept stopped, because the backup lacks the data of a lost volume. "
+        "Everything else has been restored",
+        fix=advise_on_lost_volume(apps[0]),
+    )
 
 
 def select_held(residents: Collection[Resident], name: str) -> list[Resident]:

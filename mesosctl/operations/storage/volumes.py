@@ -10,9 +10,11 @@ with the claim. The first volume that matches starts with the entry's data.
 
 import shlex
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from mesosctl.clients.marathon import absolute
+from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
@@ -23,6 +25,7 @@ from mesosctl.operations.storage import mounted_folders
 from mesosctl.operations.storage.fill_progress import FillProgress
 from mesosctl.problems.refusals import refuse
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
+from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.support.text import host_list, plural
 
 _LIST_TRASH_ADVICE = "mesosctl volume list shows the trash"
@@ -82,6 +85,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             app = entry.app
 
         candidates = by_id or [volume for volume in live if app and volume.app == app]
+        if app and not (self.next_volume or candidates):
+            _refuse_held_instance(context, entry, app)
         if self.next_volume or not candidates:
             return self._plan_claim(entry, app, holdings)
         volume = self._choose_volume(entry, candidates)
@@ -184,6 +189,18 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             )
         if lacks_consent:
             raise RefusedError(f"the volume of {owner} is not empty", where=volume.host, fix=replace_advice)
+
+
+def _refuse_held_instance(context: ClusterReader, entry: StoredVolume, app: str) -> None:
+    """Raise RefusedError if an instance of the app awaits a restore. It creates no volume that could take a claim."""
+    residents: Sequence[Resident] = ()
+    with suppress(MesosctlError), context.apis() as apis:
+        residents = Residents(apis.marathon).list()
+    if any(resident.app == app and resident.awaits_restore for resident in residents):
+        raise RefusedError(
+            f"an instance of {app} is kept stopped without a volume, so the data must be copied to it",
+            fix=f"`mesosctl volume export {entry.entry} FILE`, then `mesosctl volume import {app} FILE`",
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

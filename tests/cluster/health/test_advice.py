@@ -243,7 +243,7 @@ def test_a_misspelt_field_is_corrected(running, workload, tmp_path):
 
 def test_a_backup_brings_back_zookeepers_data(running, workload, tmp_path):
     file = str(tmp_path / "backup")
-    running.mesosctl("backup", file, *PASSPHRASE, "--yes")
+    running.mesosctl("backup", file, *PASSPHRASE, "--yes", expect=ExitCode.FAILED)  # it lacks the volume
     with workload.surviving():
         running.sh("h1", "systemctl stop zookeeper && rm -r /var/lib/zookeeper/version-2")
         follow(running, refusal(running, "zookeeper-data", "start-cluster"), *PASSPHRASE, "--yes", FILE=file)

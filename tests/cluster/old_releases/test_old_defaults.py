@@ -73,11 +73,13 @@ def delete_defaults_line(cluster):
     cluster.inventory.write_text(re.sub(r"(?m)^defaults: .*\n", "", cluster.inventory.read_text()))
 
 
-def test_the_old_inventory_can_be_read_and_backed_up(cluster, unharmed, tmp_path, monkeypatch):
+def test_the_old_inventory_can_be_read_and_backed_up(edition, cluster, unharmed, tmp_path, monkeypatch):
     monkeypatch.setenv("PASSPHRASE", "for tests only")
     cluster.green_status()
     assert "/postgres" in cluster.mesosctl("app", "list").stdout
-    cluster.mesosctl("backup", str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE")
+    backup = ("backup", str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE")
+    cluster.mesosctl(*backup, expect=ExitCode.FAILED if edition else ExitCode.OK)  # it lacks the volume
+    cluster.mesosctl(*backup, "--check")
 
 
 def test_the_lines_of_the_refusal_keep_every_setting(edition, cluster, unharmed):

@@ -63,7 +63,8 @@ def test_the_steps_of_the_refusal_lose_no_task(state_home, tmp_path, monkeypatch
                 refused = cluster.mesosctl(*command.split(), "--yes", expect=ExitCode.REFUSED)
                 assert "runs version 0.11.0" in refused.stderr
             cluster.green_status()
-            cluster.mesosctl("backup", str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
+            backup = ("backup", str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
+            assert "was written, but lacks the volumes" in cluster.mesosctl(*backup, expect=ExitCode.FAILED).stderr
             assert [cluster.sh(host, LIST_FILES) for host in ROLES] == files
 
             for line in steps:

@@ -169,7 +169,7 @@ def test_a_backup_brings_back_a_destroyed_app(cluster, workload, tmp_path, monke
     backup = (str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
     with workload.unharmed():
         workload.run({**WEB, "id": "/old", "cmd": "sleep 100003", "instances": 1})
-        cluster.mesosctl("backup", *backup)
+        cluster.mesosctl("backup", *backup, expect=ExitCode.FAILED)  # it lacks the volume
         cluster.mesosctl("app", "destroy", "/old", "--yes")
         workload.run({**WEB, "id": "/new", "cmd": "sleep 100003", "instances": 1})
         assert "/new" in cluster.mesosctl("restore", *backup, expect=ExitCode.REFUSED).stderr
@@ -194,7 +194,7 @@ def test_a_backup_takes_over_the_tasks_after_zookeeper_lost_its_data(cluster, wo
     monkeypatch.setenv("PASSPHRASE", "correct horse")
     backup = (str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
     with workload.surviving():
-        cluster.mesosctl("backup", *backup)
+        cluster.mesosctl("backup", *backup, expect=ExitCode.FAILED)  # it lacks the volume
         workload.run({**DATABASE, "id": "/newer", "cmd": "sleep 100003"})
         cluster.sh("h1", "systemctl stop zookeeper && rm -r /var/lib/zookeeper/version-2")
         assert "mesosctl restore FILE" in cluster.mesosctl("start-cluster", expect=ExitCode.REFUSED).stderr

@@ -34,6 +34,10 @@ def with_file(cluster, command, *options, file="cluster.backup", expect=ExitCode
     return done.stdout + done.stderr
 
 
+def list_volumes(cluster, app):
+    return cluster.report("volume", "list", app)["volumes"]
+
+
 def on_volumes(cluster, script):
     """The output of a script in each live volume, with its app."""
     volumes = [volume for volume in cluster.report("volume", "list")["volumes"] if volume["state"] == "live"]
@@ -44,7 +48,7 @@ def on_volumes(cluster, script):
 
 def test_a_backup_names_the_volumes_that_it_leaves_out(cluster):
     on_volumes(cluster, "echo saved >rows")
-    assert "not the volumes of /pair, /pinned" in with_file(cluster, "backup")
+    assert "not the volumes of /pair, /pinned" in with_file(cluster, "backup", expect=ExitCode.FAILED)
     assert "not the volumes of /pair:" in with_file(cluster, "backup", "--volume", "pinned", "--no-stop")
     said = with_file(cluster, "backup", "--volumes")
     assert "not the volumes" not in said
@@ -62,12 +66,29 @@ def test_a_restore_replaces_only_the_live_volumes_that_it_is_asked_to(cluster):
 
 def test_a_restore_brings_back_no_drain(cluster):
     cluster.mesosctl("drain", "h2", "--yes")
-    with_file(cluster, "backup", file="drained.backup")
+    with_file(cluster, "backup", file="drained.backup", expect=ExitCode.FAILED)
     cluster.mesosctl("undrain", "h2")
-    eventually(lambda: all(volume["used_by"] for volume in cluster.report("volume", "list", "/pair")["volumes"]))
+    eventually(lambda: all(volume["used_by"] for volume in list_volumes(cluster, "/pair")))
     with_file(cluster, "restore", file="drained.backup")
     assert "drained" not in cluster.status_text()
-    eventually(lambda: any(volume["used_by"] for volume in cluster.report("volume", "list", "/pinned")["volumes"]))
+    eventually(lambda: any(volume["used_by"] for volume in list_volumes(cluster, "/pinned")))
+
+
+def test_a_restore_holds_the_instance_whose_data_it_lacks_until_they_come_from_the_trash(cluster, tmp_path):
+    with_file(cluster, "backup", file="bare.backup", expect=ExitCode.FAILED)
+    cluster.mesosctl("volume", "purge", "--all", "--yes")
+    cluster.mesosctl("app", "destroy", "/pinned", "--yes")
+    eventually(lambda: [volume["state"] for volume in list_volumes(cluster, "/pinned")] == ["trashed"])
+    assert "/pinned: kept stopped" in with_file(cluster, "restore", file="bare.backup", expect=ExitCode.FAILED)
+    assert [app for app, _ in on_volumes(cluster, "true")] == ["/pair", "/pair"]
+
+    (entry,) = (volume["entry"] for volume in list_volumes(cluster, "/pinned"))
+    refusal = cluster.mesosctl("volume", "restore", "/pinned", "--yes", expect=ExitCode.REFUSED).stderr
+    assert f"volume export {entry} FILE" in refusal
+    cluster.mesosctl("volume", "export", entry, str(tmp_path / "data.tar"), "--yes")
+    cluster.mesosctl("volume", "import", "/pinned", str(tmp_path / "data.tar"), "--yes")
+    assert ("/pinned", "saved\n") in on_volumes(cluster, "cat rows")
+    eventually(lambda: any(volume["used_by"] for volume in list_volumes(cluster, "/pinned")))
 
 
 def test_a_power_cut_during_a_transfer_leaves_no_copy_and_the_app_starts_again(cluster):
@@ -77,9 +98,7 @@ def test_a_power_cut_during_a_transfer_leaves_no_copy_and_the_app_starts_again(c
     def starts():
         return int(cluster.sh("h2", f"wc -l <'{path}/starts'"))
 
-    (path,) = (
-        volume["path"] for volume in cluster.report("volume", "list", "/pinned")["volumes"] if not volume["entry"]
-    )
+    (path,) = (volume["path"] for volume in list_volumes(cluster, "/pinned") if not volume["entry"])
     cluster.sh("h2", f"head -c 50M /dev/urandom >'{path}/table'")
     before = starts()
 

@@ -105,11 +105,11 @@ def test_a_group_comes_back_with_its_data_its_secrets_and_its_dependencies(clust
 def test_without_its_data_an_app_comes_back_scaled_to_0(cluster: Site) -> None:
     cluster.apply(database("/three/db"))
     cluster.write("/three/db", "only in the trash")
-    cluster.run("backup three.backup")
+    assert "lacks the volumes of /three/db" in cluster.run("backup three.backup", ExitCode.FAILED)
     assert "lacks the data" in cluster.run("restore three.backup --app /three --replace-volume", ExitCode.REFUSED)
 
     cluster.destroy("/three")
-    assert "mesosctl app scale /three/db 1" in cluster.run("restore three.backup --app /three/db")
+    assert "mesosctl app scale /three/db 1" in cluster.run("restore three.backup --app /three/db", ExitCode.FAILED)
     assert not cluster.residents("/three/db")
     cluster.run("volume restore /three/db --yes")
     cluster.run("app scale /three/db 1")
@@ -202,8 +202,8 @@ def test_a_backup_ends_with_the_instance_that_does_not_come_back_and_can_be_rest
     assert cluster.rows("/cut/a") == ["saved"]
 
     cluster.destroy("/cut")
-    assert "--accept empty-volumes" in cluster.run("restore cut.backup", ExitCode.REFUSED)
-    assert "scaled to 0" in cluster.run("restore cut.backup --app /cut/b")
+    assert "/cut/b: will stay stopped" in cluster.run("restore cut.backup --dry-run", ExitCode.CHANGES_PENDING)
+    assert "scaled to 0" in cluster.run("restore cut.backup --app /cut/b", ExitCode.FAILED)
 
 
 def test_an_app_for_which_no_agent_is_left_waits_until_its_constraints_are_changed(cluster: Site) -> None:

@@ -21,7 +21,14 @@ def tree(values: dict[str, bytes]) -> Nodes:
 
 
 def instance(
-    app: str, agent: str, *, volume: bool = False, text: str = "", task: str = "", volume_id: str = ""
+    app: str,
+    agent: str,
+    *,
+    volume: bool = False,
+    text: str = "",
+    task: str = "",
+    volume_id: str = "",
+    confirmed: bool = False,
 ) -> bytes:
     volumes = (VolumeRecord("data", volume_id),) if volume_id else ()
     return records.encode_value(
@@ -32,7 +39,7 @@ def instance(
             goal=Goal.RUNNING,
             incarnation=1,
             agent=TaskAgent(agent, "h1", region=text),
-            reservation=Reservation("r", volumes) if volume or volumes else None,
+            reservation=Reservation("r", volumes, confirmed) if volume or volumes else None,
             task=InstanceTask(task, 1.0) if task else None,
         )
     )

@@ -9,14 +9,12 @@ import msgspec
 import pytest
 
 from mesosctl.clients.residents import Residents
-from mesosctl.errors import ExitCode, MesosctlError, RefusedError
+from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.inspection.doctor.empty_volumes import describe_loss
 from mesosctl.operations.backup import instances, partial, previous, sealed, trees
-from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance
-from mesosctl.operations.recovery import restore
+from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.storage import volume_reading
 from mesosctl.operations.storage.volume_moves import give_up_volumes
-from mesosctl.problems.accepted import Accepted
 from tests.helpers.toolkit.moving_cluster import Fault, Killed
 from tests.unit.marathon.residents import database
 from tests.unit.operations.backed_up_cluster import CHECKED, FILE, INVENTORY, MEMBERS, PASSPHRASE, BackedUpCluster, read
@@ -153,20 +151,13 @@ def test_the_previous_release_reads_a_partial_backup(world):
     assert [volume["app"] for volume in earlier.volumes] == list(saved_rows(FILE)) == ["/etcd/e2"]
 
 
-def test_a_restore_needs_consent_to_start_empty_what_a_partial_backup_lacks(world):
+def test_a_restore_holds_what_a_partial_backup_lacks(world):
     world.lose("a1")
     with suppress(MesosctlError):
         world.back_up("/")
     archive, on_agents = read(FILE), trees.OnAgents(volumes=frozenset(world.volumes("a2") + world.volumes("a3")))
-    empty = instances.find_instances_starting_empty(archive.unsaved, archive.data, Data({}, {}), on_agents)
-    assert empty == [UnsavedInstance(app="/etcd/e1", instance=empty[0].instance, host="a1", reason="unavailable")]
-
-    plan = restore.RestorePlan(
-        resumed=False, others=[], lost=trees.RestoreLosses((), ()), empty_volumes=[], unsaved=empty
-    )
-    with pytest.raises(RefusedError, match="--accept empty-volumes"):
-        restore.check_lost(plan, Accepted(["lost-volumes"]), "today")
-    restore.check_lost(plan, Accepted(["empty-volumes"]), "today")
+    restored = instances.fit_instances(archive.data, Data({}, {}), on_agents, instances.Filling())
+    assert instances.find_apps_awaiting_restore(restored) == {archive.unsaved[0].instance: "/etcd/e1"}
 
 
 def lose_database_after_backup(monkeypatch, loaded):

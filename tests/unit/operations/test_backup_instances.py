@@ -27,6 +27,7 @@ from tests.unit.operations.stored_trees import cluster
 
 REASON = instances.format_hold_reason(0.0)
 HELD = Hold(REASON)
+LOST = Hold(LOST_VOLUME_HOLD, host="h1")
 
 
 def site(host: str) -> ReservationSite:
@@ -76,8 +77,18 @@ def test_an_instance_whose_volume_is_lost_is_held_for_a_new_one(goal: Goal, cond
     assert restored(on("h1", goal=goal), None, live=()) == expected
 
 
-def test_without_its_data_such_an_instance_is_left_out() -> None:
-    assert restored(on("h1"), None, live=(), saved=False) is None
+@pytest.mark.parametrize("goal", [Goal.RUNNING, Goal.STOPPED])
+def test_without_its_data_such_an_instance_stays_stopped(goal: Goal) -> None:
+    held = restored(on("h1", goal=goal), None, live=(), saved=False)
+    assert (held.hold, held.goal, held.reservation, held.task) == (LOST, goal, None, None)
+    assert restored(on("h1", goal=goal), held, live=(), saved=False).hold == LOST
+    assert restored(on("h1", goal=goal), held, live=()).hold == HELD
+
+
+def test_an_instance_that_was_being_deleted_or_never_had_a_volume_is_left_out() -> None:
+    unconfirmed = replace(site("h1").reservation, confirmed=False)
+    for instance in (on("h1", goal=Goal.DECOMMISSIONED), on("h1", reservation=unconfirmed)):
+        assert restored(instance, None, live=(), saved=False) is None
 
 
 def test_a_live_volume_is_filled_only_on_request() -> None:
@@ -96,7 +107,7 @@ def test_a_volume_that_has_moved_since_the_backup_is_kept(saved: bool) -> None:
 def test_a_volume_that_an_interrupted_restore_has_not_filled_is_not_taken_for_live_data() -> None:
     unfilled = on("h2", condition=Condition.SCHEDULED, task=None, hold=Hold(instances.format_hold_reason(5.0)))
     assert restored(on("h1"), unfilled, live={"h2"}) == replace(unfilled, hold=HELD)
-    assert restored(on("h1"), unfilled, live={"h2"}, saved=False) is None
+    assert restored(on("h1"), unfilled, live={"h2"}, saved=False).hold == LOST
 
 
 def test_a_hold_or_a_move_in_the_backup_does_not_begin_again() -> None:

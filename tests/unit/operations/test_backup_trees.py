@@ -46,14 +46,13 @@ def test_a_new_cluster_keeps_its_agents_and_gets_no_instances_of_others() -> Non
     assert keys(marathon) == {"framework", "app:/web", "app:/web@v1", "pod:/pod", "instance:web.1"}
     assert all(path.rpartition("/")[0] in masters for path in masters if path)
     assert b'"F1"' in {node.data for node in marathon.values()}, "its tasks may still run"
-    assert trees.find_apps_without_volumes(BACKUP, new) == ["/db"]
     assert trees.count_running_tasks(BACKUP) == {"/web": 2, "/db": 1}
+    assert trees.count_running_tasks(BACKUP, except_for={"db.1"}) == {"/web": 2}
 
 
 def test_an_agent_that_is_gone_has_no_volumes_even_if_its_record_is_left() -> None:
     present = cluster(("S0", "S1"), {f"{GONE.name}/S1": b"{}"}, {})
 
-    assert trees.find_apps_without_volumes(BACKUP, present) == ["/db"]
     assert "instance:db.1" not in keys(trees.build_marathon_nodes(BACKUP, present))
 
 
@@ -99,18 +98,16 @@ def test_each_loss_has_to_be_accepted() -> None:
         RefusedError,
         match=r"/new, /web .*\n.*\n.*--accept lost-apps .*\n.*quota of dev .*\n.*\n.*--accept lost-settings",
     ):
-        check_lost(RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), Accepted(), "yesterday")
+        check_lost(RestorePlan(resumed=False, others=[], lost=lost), Accepted(), "yesterday")
     with pytest.raises(RefusedError, match="quota of dev"):
-        check_lost(
-            RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), Accepted(("lost-apps",)), "yesterday"
-        )
+        check_lost(RestorePlan(resumed=False, others=[], lost=lost), Accepted(("lost-apps",)), "yesterday")
     check_lost(
-        RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]),
+        RestorePlan(resumed=False, others=[], lost=lost),
         Accepted(("lost-apps", "lost-settings")),
         "yesterday",
     )
     check_lost(
-        RestorePlan(resumed=False, others=[], lost=trees.RestoreLosses((), ()), empty_volumes=[]),
+        RestorePlan(resumed=False, others=[], lost=trees.RestoreLosses((), ())),
         Accepted(),
         "yesterday",
     )
@@ -154,7 +151,6 @@ def test_an_instance_stays_as_long_as_its_volume_may_exist(agents, on_agents, st
     backup = cluster((), {}, {f"{records.INSTANCE}db.1": instance("/db", "S1", volume_id="v")})
     present = cluster(agents, {}, {})
     assert ("instance:db.1" in keys(trees.build_marathon_nodes(backup, present, on_agents))) is stays
-    assert trees.find_apps_without_volumes(backup, present, on_agents) == ([] if stays else ["/db"])
 
 
 def test_the_framework_of_the_backup_returns_if_it_still_has_tasks_or_volumes() -> None:

@@ -77,7 +77,7 @@ def test_the_newest_plausible_time_counts(hosts, hours, is_overdue):
 
 
 def test_a_partial_backup_never_counts_and_one_without_volumes_only_if_allowed(hosts, monkeypatch):
-    monkeypatch.setattr(instances, "find_omitted_volumes", lambda contents: [Mock()])
+    monkeypatch.setattr(instances, "find_omitted_volumes", lambda contents: [Mock(app="/db")])
     saving.record_on_hosts(hosts.context, COMPLETE)
     assert "does not count" in hosts.warnings[0]
 

@@ -13,7 +13,7 @@ import yaml
 
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.volumes import AgentReport
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.firewall import UFW, FirewallFacts, FirewallRule
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
@@ -23,7 +23,7 @@ from mesosctl.inspection.doctor.causes import diagnose
 from mesosctl.inspection.status import disasters
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.backup import server_files, trees, znodes
+from mesosctl.operations.backup import instances, server_files, trees, znodes
 from mesosctl.operations.backup.contents import Data, Znode
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.recovery import orphaned_workloads, recover_quorum, restore
@@ -238,6 +238,57 @@ def backup(mesosctl, monkeypatch):
 
 
 RESTORE = f"restore file {PHRASE}"
+
+
+@pytest.fixture
+def with_volume(backup):
+    """Give /db a volume whose reservation is confirmed."""
+    record = instance("/db", "S0", task=TASK, volume_id=VOLUME, confirmed=True)
+    backup.return_value = Data(STATE.mesos, STATE.marathon | tree({"instance:db.1": record}))
+
+
+def test_a_script_gets_its_backup_without_volumes_but_fails_until_somebody_decides(mesosctl, with_volume):
+    mesosctl(f"backup file {PHRASE} --dry-run", 2)
+    document = json.loads(mesosctl(f"backup file {PHRASE} --keep 2 -y -o json", 1).out)
+    assert document["bytes"] == Path("file").stat().st_size
+    assert len(list(Path().glob("file.older-*"))) == 1
+    assert "--volumes" in document["error"]["fix"]
+    assert "backups.require_volumes: false" in document["error"]["fix"]
+    assert "intact, but lacks the volumes of /db" in mesosctl(f"backup file {PHRASE} --check").out
+
+    add_settings("backups: {require_volumes: false}")
+    mesosctl(f"backup file {PHRASE} -y")
+
+
+@pytest.mark.parametrize("includes", [True, False])
+def test_a_terminal_asks_whether_to_include_the_volumes(mesosctl, with_volume, monkeypatch, includes):
+    plan = Mock(side_effect=RefusedError("planned with volumes"))
+    monkeypatch.setattr("mesosctl.operations.backup.volumes.BackUpWithVolumes.plan", plan)
+    monkeypatch.setattr("mesosctl.cli.keyboard.is_attended", lambda: True)
+    monkeypatch.setattr("click.confirm", lambda question: "volumes of /db" in question and includes)
+    mesosctl(f"backup new {PHRASE}", 4 if includes else 0)
+    assert plan.called == includes
+    mesosctl(f"backup new {PHRASE} -y", 1)
+
+
+def test_a_backup_fails_without_the_key_of_its_secrets(mesosctl, backup):
+    add_settings("marathon: {secrets: true}")
+    backup.return_value = Data(STATE.mesos, STATE.marathon | tree({f"{trees.SECRET}password": b"{}"}))
+    assert "lacks the key" in mesosctl(f"backup new {PHRASE}", 1).err
+    assert Path("new").exists()
+
+
+def test_a_restore_holds_the_instance_whose_data_it_lacks(mesosctl, hosts, backup, with_volume, zookeeper):
+    mesosctl(f"backup file {PHRASE} -y", 1)
+    assert json.loads(mesosctl(f"{RESTORE} -y -o json").out)["held_apps"] == []
+
+    backup.return_value, hosts["a1"].facts = Data({}, {}), agent({}, ())
+    document = json.loads(mesosctl(f"{RESTORE} -y -o json", 1).out)
+    assert document["held_apps"] == ["/db"]
+    assert "volume start-empty /db" in document["error"]["fix"]
+    written = Data({}, zookeeper.write.call_args.args[1])
+    assert instances.find_apps_awaiting_restore(written) == {"db.1": "/db"}
+    assert restore.await_tasks.call_args.args[1] == {}
 
 
 def test_an_emptied_zookeeper_does_not_replace_a_backup(mesosctl, stored, backup):

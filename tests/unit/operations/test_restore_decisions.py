@@ -14,7 +14,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role, Ssh
 from mesosctl.operations.backup import server_files, trees
-from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance, Znode
+from mesosctl.operations.backup.contents import Data, SavedVolume, Znode
 from mesosctl.operations.backup.volumes import SavedData
 from mesosctl.operations.recovery import orphaned_workloads, outgrowing, recover_quorum, restore
 from mesosctl.operations.recovery.apps import secrets
@@ -96,9 +96,8 @@ def test_a_pod_that_cannot_run_on_another_mesos_arrives_without_instances():
     assert trees.decode_record(adapted.data, "pod:/p@v1")["scaling"]["instances"] == 0
 
 
-NO_LOSS = restore.RestorePlan(resumed=False, others=[], lost=trees.RestoreLosses((), ()), empty_volumes=[])
+NO_LOSS = restore.RestorePlan(resumed=False, others=[], lost=trees.RestoreLosses((), ()))
 LOSSES = trees.RestoreLosses(("/new",), ("quota of dev",))
-UNSAVED = [UnsavedInstance(app="/db", instance="db.1", host="h1", reason="unavailable")]
 MIGRATION = outgrowing.AdaptedBackup(
     data=Data({}, {}),
     lost_features=[outgrowing.Difference("no ingress", ["/web"])],
@@ -113,9 +112,8 @@ MIGRATION = outgrowing.AdaptedBackup(
     ("changes", "ids"),
     [
         ({"lost": LOSSES}, ["lost-apps", "lost-settings"]),
-        ({"lost": LOSSES, "resumed": True, "unsaved": UNSAVED}, ["empty-volumes"]),
+        ({"lost": LOSSES, "resumed": True, "migration": MIGRATION}, ["lost-features"]),
         ({"migration": MIGRATION}, ["lost-features"]),
-        ({"migration": MIGRATION, "only_volumes_remain": True, "unsaved": UNSAVED}, ["empty-volumes"]),
     ],
 )
 def test_each_loss_that_is_still_to_come_needs_consent(changes, ids):

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -10,6 +11,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostReport, Report, Result, StageResult, Status
+from mesosctl.operations.upgrade import forward
 from mesosctl.operations.upgrade.canary import merge_canary_report
 from mesosctl.operations.upgrade.steps import (
     Former,
@@ -114,3 +116,13 @@ def test_status_does_not_pass_off_the_bundled_runtimes_version_as_one_of_apache_
     assert list(versions.format_current_versions(replace(DECLARED, distribution="preinstalled"), hosts)) == [
         "Version of Mesos: 1.11.0"
     ]
+
+
+@pytest.mark.parametrize(
+    ("version", "volumes", "is_required", "hosts"),
+    [("0.12.0", 1, True, [["a1"]]), ("0.13.0", 1, True, []), ("0.12.0", 0, True, []), ("0.12.0", 1, False, [])],
+)
+def test_an_upgrade_says_if_scheduled_backups_may_fail(monkeypatch, version, volumes, is_required, hosts) -> None:
+    monkeypatch.setattr(forward, "find_runtime_version", lambda *_: version)
+    context = Mock(facts={"a1": Mock(**{"mesos.volumes": volumes})}, **{"cluster.backups.require_volumes": is_required})
+    assert list(forward._note_stricter_backups(context).values()) == hosts

@@ -91,9 +91,7 @@ def test_every_plan_has_a_caveat_for_the_trash_of_a_filling_disk(mesosctl, agent
     volume = live(empty=False, **disk)
     report(agents, trashed(**disk), volume)
     losses = Losses(volumes=(volume,), trash={"a1": "7days"}, trash_caveats={volume.id: volume.trash_caveat()})
-    restore = RestorePlan(
-        resumed=False, others=[], lost=RestoreLosses((), ()), empty_volumes=[], cost=FillCost(replaced=[volume])
-    )
+    restore = RestorePlan(resumed=False, others=[], lost=RestoreLosses((), ()), cost=FillCost(replaced=[volume]))
     plans = (
         mesosctl("volume restore db --replace -n", 2).out,
         mesosctl("volume restore db -y", 4).err,
@@ -135,7 +133,7 @@ def test_all_volumes_that_a_restore_fills_count_against_the_room_for_the_trash(s
     volumes = tuple(live(app, trash_room=1000) for app in ("/db", "/other"))
     fills = [Fill(size=saved_bytes, volume_id=volume.id) for volume in volumes]
     cost = estimate(fills, [Holdings("a1", volumes=volumes)])
-    plan = RestorePlan(resumed=False, others=[], lost=RestoreLosses((), ()), empty_volumes=[], cost=cost)
+    plan = RestorePlan(resumed=False, others=[], lost=RestoreLosses((), ()), cost=cost)
     assert plan.trash_keeps_replaced("/db") is is_kept
 
 
