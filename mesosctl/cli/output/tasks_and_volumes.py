@@ -147,7 +147,7 @@ def build_volume_document(volume: StoredVolume) -> dict[str, object]:
         "used_bytes": volume.used_bytes,
         "over_size": volume.is_over_size,
         "since": _format_timestamp(volume.since),
-        "expires": _format_timestamp(volume.expires),
+        "expires": None if volume.claim else _format_timestamp(volume.expires),
         "claim": volume.claim or None,
         "used_by": list(volume.used_by),
     }

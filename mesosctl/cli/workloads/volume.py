@@ -153,11 +153,10 @@ def _format_volume_row(volume: StoredVolume, spare: Spare | None) -> tuple[str, 
     `!` marks a volume that uses more than its reserved size. A `spare` is also the text for the column STATE.
     """
     now = server_time.now()
-    if volume.expires:  # only entries of the trash expire
-        # If the app has no volume yet, `volume restore` reserves the entry for the app by setting `claim`. The app's
-        # next volume then starts with the entry's data.
-        kind = "waiting for its app" if volume.claim else "trashed"
-        state = f"{kind}, {format_duration(volume.expires - now)} left"
+    if volume.claim:  # `volume restore` has reserved this entry of the trash for the app's next volume
+        state = "waiting for its app"
+    elif volume.expires:  # only entries of the trash expire
+        state = f"trashed, {format_duration(volume.expires - now)} left"
     elif spare:
         state = spare
     else:

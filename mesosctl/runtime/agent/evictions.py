@@ -54,7 +54,8 @@ class Evictions:
         return [eviction for eviction in self._evictions if eviction.expires > self._now()]
 
     def record_eviction(self, entry: Entry) -> None:
-        eviction = Eviction(entry.id, entry.record.volume, deleted=self._now(), expires=entry.record.expires)
+        expires = entry.record.compute_expiry_without_claim(self._now())
+        eviction = Eviction(entry.id, entry.record.volume, deleted=self._now(), expires=expires)
         self._evictions = [*self.list_current(), eviction][-_MAX_RECORDED_EVICTIONS:]
         try:
             write_durably(self._file, msgspec.json.encode(self._evictions))

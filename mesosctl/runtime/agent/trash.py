@@ -78,7 +78,7 @@ class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     volume: Resource = field(name="volume")
     trashed: float = field(name="trashed")
     expires: float = field(name="expires")
-    """When the entry is deleted.
+    """When the entry is deleted, unless it has a claim.
 
     This time is fixed when the volume is destroyed. Lowering `--volume_retention` later does not affect existing
     entries.
@@ -90,6 +90,10 @@ class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     """
     claim: str = field(name="claim", default="")
     """The prefix of the persistence id of the volume that should get this data. Empty if there is no claim."""
+
+    def compute_expiry_without_claim(self, now: float) -> float:
+        """Return when the entry expires if its claim ends now. That is at least a day away, to let operators react."""
+        return max(self.expires, now + YOUNG_TRASH_SECONDS) if self.claim else self.expires
 
 
 @dataclass(eq=False)
@@ -226,7 +230,7 @@ class Trash:
 
         If the volume has no data, or the entry has already expired, the volume and the entry are deleted instead.
         """
-        if entry.record.expires <= self._now() or not (has_data(entry.origin) or has_data(entry.path)):
+        if self._has_expired(entry) or not (has_data(entry.origin) or has_data(entry.path)):
             self.purge(entry)
             return
 
@@ -243,12 +247,15 @@ class Trash:
         """Reserve the entry's data for the next volume on the same disk whose id begins with `prefix`.
 
         Only one entry on each disk may have a given claim. So the same claim is removed from any other entry on the
-        disk.
+        disk. An entry with a claim does not expire.
         """
         for other in self.list_entries(EntryState.KEPT):
             if other is not entry and (other.disk, other.record.claim) == (entry.disk, prefix):
-                self._set_claim(other, "")
-        self._set_claim(entry, prefix)
+                self._update_record(other, claim="", expires=other.record.compute_expiry_without_claim(self._now()))
+        self._update_record(entry, claim=prefix, expires=entry.record.expires)
+
+    def _has_expired(self, entry: Entry) -> bool:
+        return entry.record.expires <= self._now() and not entry.record.claim
 
     def find_claimed_entry(self, volume: Resource) -> Entry | None:
         """Return the entry whose data this volume should start with, or None.
@@ -301,7 +308,7 @@ class Trash:
             entry for entry in self.list_entries(EntryState.MOVING) if has_data(entry.origin) or has_data(entry.path)
         ]
         inside = [entry for entry in self.list_entries(EntryState.KEPT) if entry.record.is_inside_volume]
-        return [entry for entry in moving + inside if entry.record.expires > self._now()]
+        return [entry for entry in moving + inside if not self._has_expired(entry)]
 
     def restore_claimed_data(self, volume: Resource) -> None:
         """If an entry is claimed for this volume, move the entry's data into the volume.
@@ -313,7 +320,7 @@ class Trash:
             self._move_into_volume(claimed, volume_path(self._work_dir, volume))
 
         for entry in self.list_entries(*EntryState):
-            is_due_for_deletion = entry.state is EntryState.PURGING or entry.record.expires <= self._now()
+            is_due_for_deletion = entry.state is EntryState.PURGING or self._has_expired(entry)
             is_in_origin = entry.record.is_inside_volume or entry.state is EntryState.MOVING
             if is_due_for_deletion and is_in_origin and entry.origin == volume_path(self._work_dir, volume):
                 self.purge(entry)
@@ -376,7 +383,7 @@ class Trash:
     def list_expired(self) -> list[Entry]:
         """Return the entries that have expired."""
         entries = self.list_disposable() + self.list_entries(EntryState.RECEIVING)
-        return [entry for entry in entries if entry.record.expires <= self._now()]
+        return list(filter(self._has_expired, entries))
 
     def _move_into_volume(self, entry: Entry, volume: Path) -> None:
         """Move an entry's data into the directory of a volume, and delete the entry."""
@@ -398,8 +405,8 @@ class Trash:
     def _record_path(self, entry: Entry) -> Path:
         return self._records_folder / f"{entry.id}.{entry.state}"
 
-    def _set_claim(self, entry: Entry, prefix: str) -> None:
-        entry.record = msgspec.structs.replace(entry.record, claim=prefix)
+    def _update_record(self, entry: Entry, *, claim: str, expires: float) -> None:
+        entry.record = msgspec.structs.replace(entry.record, claim=claim, expires=expires)
         self._save(entry)
 
     def _save(self, entry: Entry) -> None:

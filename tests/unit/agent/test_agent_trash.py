@@ -544,6 +544,29 @@ def test_a_new_import_leaves_that_of_another_volume_alone(tmp_path: Path) -> Non
     assert "half" in host.leftovers()
 
 
+@every_disk
+def test_a_claimed_entry_does_not_expire(tmp_path: Path, kind: str) -> None:
+    host = Host(tmp_path, kind)
+    host.keeper.trash.claim(host.destroyed(), "db#data#")
+    host.now += 2 * WEEK
+    host.restart()
+    host.sweep()
+    host.checkpoint("db#data#2")
+    assert files_in(host.path("db#data#2")) == DATA
+
+
+def test_an_overdue_entry_that_loses_its_claim_stays_for_a_day(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    host.keeper.trash.claim(host.destroyed(), "db#data#")
+    host.now += 2 * WEEK
+    host.keeper.trash.claim(host.destroyed("other", {"a": "newer"}), "db#data#")
+    host.sweep()
+    assert DATA in host.trash()
+    host.now += WEEK / 7
+    host.sweep()
+    assert host.trash() == [{"a": "newer"}]
+
+
 def test_the_latest_claim_wins_and_the_other_entry_stays_in_the_trash(tmp_path: Path) -> None:
     host = Host(tmp_path)
     for entry in (host.destroyed("db#data#1"), host.destroyed("db#data#2", {"a": "newer"})):
