@@ -30,10 +30,11 @@ class VolumeLedger:
         self.present |= collect_volume_ids(resources)
 
     def note_change(self, before: Resources, after: Resources) -> None:
-        """Record the volumes that a change of the agent's total resources destroys."""
-        destroyed = collect_volume_ids(before) - collect_volume_ids(after)
+        """Record the volumes that a change of the agent's total resources destroys. Their ids may be used again."""
+        remaining = collect_volume_ids(after)
+        destroyed = collect_volume_ids(before) - remaining
         self.present -= destroyed
-        self.destroyed |= destroyed
+        self.destroyed = (self.destroyed | destroyed) - remaining
 
     def note_registration(self, reported: set[str]) -> None:
         """Start again from the volumes that the agent reports."""
