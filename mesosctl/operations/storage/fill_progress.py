@@ -46,8 +46,14 @@ class FillProgress:
         return {app: entry.source for app, entry in self._read_all().items()}
 
     def may_need(self, path: Path) -> bool:
-        """Return whether an unfinished command may have read this file, which has not been written since."""
-        return self._path.exists() and path.exists() and path.stat().st_mtime <= self._path.stat().st_mtime
+        """Return whether an unfinished restore may have read this file, which has not been written since."""
+        if not (self._path.exists() and path.exists() and path.stat().st_mtime <= self._path.stat().st_mtime):
+            return False
+        try:
+            # The entry of an import has a volume's id, which never contains a slash.
+            return any(name.startswith("/") for name in self._read_all())
+        except MesosctlError:
+            return True  # a damaged record must not prevent a backup
 
     def note(self, apps: Iterable[str], filled: Iterable[str] = (), trash: tuple[str, ...] | None = None) -> None:
         """Store an entry for each of these apps, in place of any earlier one."""

@@ -248,8 +248,9 @@ def test_the_file_of_an_unfinished_restore_is_kept_although_it_has_another_link(
     assert [path.samefile(link) for path in previous.list_kept_backups(FILE)] == [True]
 
 
-def test_a_backup_after_a_finished_restore_keeps_no_file(half_restored):
+def test_a_backup_after_a_finished_restore_keeps_no_file_even_if_an_import_has_failed(half_restored):
     half_restored.restore_apps()
+    FillProgress(half_restored.context.cluster, "a tar file").note(["db#data#1"], trash=())
     half_restored.back_up("/", stops=False)
     assert not previous.list_kept_backups(FILE)
 
