@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from mesosctl.apps.inspection.lookup import absolute
-from mesosctl.apps.operations.volume_plan import VolumePlan
+from mesosctl.apps.operations.volume_plan import VolumePlan, is_on
 from mesosctl.clients.residents import Residents, select_bound_to
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
@@ -90,9 +90,17 @@ def _select_named(residents: Collection[Resident], name: str) -> list[Resident]:
 
 def _find_without_volumes(context: ClusterReader, residents: Sequence[Resident]) -> list[Resident]:
     """Return those instances whose volumes no agent has. Raises RefusedError if a silent agent may have them."""
-    idle = [resident for resident in residents if (resident.stopped or resident.unreachable) and not resident.held_for]
-    users = VolumeUsers(measure_holdings(context) if idle else ())
-    lost = list(filter(users.lacks_volumes, idle))
+    # An instance without its volumes has a task from time to time, because Marathon keeps trying to launch it.
+    failing = [resident for resident in residents if not (resident.ready or resident.held_for)]
+    users = VolumeUsers(measure_holdings(context) if failing else ())
+    cluster = context.cluster
+    asked = {name for host in cluster.with_role(Role.AGENT) for name in list_agent_hostnames(cluster, host)}
+    # A task on a host outside the inventory may well have its volumes.
+    lost = [
+        resident
+        for resident in filter(users.lacks_volumes, failing)
+        if resident.stopped or resident.unreachable or is_on(resident.site, asked)
+    ]
     silent = [context.cluster.host(agent.host) for agent in users.holdings if agent.error]
     for host in silent:
         if select_bound_to(lost, list_agent_hostnames(context.cluster, host)):

@@ -447,6 +447,14 @@ def test_only_an_instance_whose_volume_no_agent_can_have_starts_empty(mesosctl, 
     assert started.volumes != [old]
 
 
+def test_an_instance_starts_empty_also_while_marathon_tries_to_launch_it(mesosctl, world):
+    world.is_healthy = False
+    world.deploy(database(**CHECKED))
+    mesosctl("volume start-empty db -y", 4)
+    world.site.reserved["a1"].clear()
+    assert "will be given up" in mesosctl("volume start-empty db --dry-run", 2).out
+
+
 @pytest.mark.parametrize("fault", [Fault.ERROR, Fault.CTRL_C])
 def test_repeating_a_failed_replace_keeps_all_rows(mesosctl, hosts, world, monkeypatch, fault):
     facts = hosts["a1"].facts
