@@ -125,6 +125,7 @@ def _has_background_input(pid: int) -> bool:
     """Return whether a process reads from a read-only /dev/null, which a shell gives to each background job.
 
     A task's own standard input is a /dev/null that is also writable. The link's mode shows how a file was opened.
+    A foreground command with `</dev/null` looks the same. Only dash gives it away, by redirecting its own input too.
     """
     link = f"/proc/{pid}/fd/0"
     try:
