@@ -557,9 +557,10 @@ def test_a_claimed_entry_does_not_expire(tmp_path: Path, kind: str) -> None:
 
 def test_an_overdue_entry_that_loses_its_claim_stays_for_a_day(tmp_path: Path) -> None:
     host = Host(tmp_path)
-    host.keeper.trash.claim(host.destroyed(), "db#data#")
+    older, newer = host.destroyed(), host.destroyed("other", {"a": "newer"})
+    host.keeper.trash.claim(older, "db#data#")
     host.now += 2 * WEEK
-    host.keeper.trash.claim(host.destroyed("other", {"a": "newer"}), "db#data#")
+    host.keeper.trash.claim(newer, "db#data#")
     host.sweep()
     assert DATA in host.trash()
     host.now += WEEK / 7
