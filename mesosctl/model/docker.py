@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import field
+from functools import partial
 from typing import Any
 
 from mesosctl.settings import formats as form
@@ -13,6 +14,8 @@ from mesosctl.settings.references import COPIED_SECRET
 from mesosctl.settings.section import Section
 from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
+
+_LOGS_GO_SOONER = "Containers' older output will be deleted sooner."
 
 
 @frozen(kw_only=True)
@@ -98,6 +101,7 @@ class DockerSettings:
                 entry="insecure-registries",
             ),
             Caution(is_changed, "Docker will not find the images and volumes in the old directory.", entry="data-root"),
-            Caution(is_lowered, "Containers' older output will be deleted sooner.", entry="log-opts.max-*"),
+            Caution(is_lowered, _LOGS_GO_SOONER, entry="log-opts.max-size"),
+            Caution(partial(is_lowered, unset=1), _LOGS_GO_SOONER, entry="log-opts.max-file"),
         ],
     )
