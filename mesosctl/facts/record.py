@@ -21,6 +21,8 @@ class RecordFacts:
     """A server's JSON of what worked before a change that has not passed its check yet."""
     settings: AppliedSettings = field(default_factory=AppliedSettings)
     """The settings of the last successful run on the host."""
+    digest_key: str = field(default="", repr=False)
+    """A master's copy of the key for the digests in all hosts' `settings`."""
     metrics_days: int = 0
     """How long the host's Prometheus keeps metrics, or 0."""
     passwords: str = field(default="", repr=False)
@@ -47,6 +49,7 @@ def read(answer: PrintedValues) -> RecordFacts:
         copy=parse_record(answer.first("record")),
         baseline=answer.first("baseline"),
         settings=parse_applied_settings(answer.first("settings")),
+        digest_key=get_file_text("digest_key").strip(),
         metrics_days=int(days) if (days := answer.first("metrics_days")).isdecimal() else 0,
         passwords=get_file_text("passwords").strip(),
         held=InstalledCertificates(

@@ -13,6 +13,7 @@ note_file() {
 	note "$1" "$_text"
 }
 note_file passwords "$S/passwords.json"
+note_file digest_key "$S/settings.key"
 note_file lost_hosts /etc/systemd/system/mesos-lost-hosts.service
 for _file in certificate key; do
 	note_file pem_mesos "${_conf:-$mesos_conf}/$_file.pem"

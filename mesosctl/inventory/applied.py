@@ -14,6 +14,7 @@ from mesosctl.model.applied_settings import AppliedValue, SettingChange, Setting
 from mesosctl.model.host import HOST
 from mesosctl.model.mesos import MesosAgent
 from mesosctl.settings.fields import Key
+from mesosctl.settings.hidden_values import hide_secrets
 from mesosctl.settings.section import Section
 lazy from mesosctl.security.secured import remove_vault_settings
 
@@ -61,15 +62,22 @@ _LOCAL_KEYS = ("defaults", "bundle", "time.max_skew", "mesos.tls.certificate", "
 """The keys that matter only on the control machine."""
 _MERGED_KEYS = ("mesos.agent.", "docker.settings", "packages")
 """The beginnings of the keys that a host can override."""
+_REPLACED_SECRET = "Whatever depends on the old value may stop working."
 
 
-def list_settings(cluster: Cluster, components: Mapping[str, Collection[str]]) -> dict[str, SettingsByScope]:
-    """Return the settings that each host gets with its `components`. Both mappings have the hosts' names as keys."""
+def list_settings(
+    cluster: Cluster, components: Mapping[str, Collection[str]], digest_key: str = ""
+) -> dict[str, SettingsByScope]:
+    """Return the settings that each host gets with its `components`. Both mappings have the hosts' names as keys.
+
+    With a `digest_key`, hidden values get a digest that shows when they change.
+    """
     if cluster.vault:
         cluster = remove_vault_settings(cluster)
-    listing = Listing(cluster, {})
+    listing = Listing(cluster, {}, digest_key)
     shared = _index_values(
-        item for item in listing.list_cluster_settings() if not item.key.startswith((*_LOCAL_KEYS, *_MERGED_KEYS))
+        cluster,
+        (item for item in listing.list_cluster_settings() if not item.key.startswith(_LOCAL_KEYS + _MERGED_KEYS)),
     )
 
     by_host: dict[str, SettingsByScope] = {}
@@ -80,30 +88,36 @@ def list_settings(cluster: Cluster, components: Mapping[str, Collection[str]]) -
             if not {scope.component, scope.proxy_stage}.isdisjoint(components[host.name]) and concerns(name, host)
         }
         for key, value in (_list_own_values(cluster, listing, host) | shared).items():
-            scopes.get(_find_scope(key), {})[key] = AppliedValue(value, key in cluster.origins.stated)
+            scopes.get(_find_scope(key), {})[key] = value
     return by_host
 
 
-def _list_own_values(cluster: Cluster, listing: Listing, host: Host) -> dict[str, Any]:
+def _list_own_values(cluster: Cluster, listing: Listing, host: Host) -> dict[str, AppliedValue]:
     """Return the values that can differ between hosts. An override appears under the key that it overrides."""
     own = {
         **{f"roles.{role}": True for role in sorted(host.roles)},
         **{name: getattr(host, name) for name in ("address", "zookeeper_id", "zone", "region")},
         "mesos.tls.certificate": summarize_file(host.certificate) if host.certificate else None,
     }
-    return {key: value for key, value in own.items() if value} | _index_values(
+    values = {key: AppliedValue(value, key in cluster.origins.stated) for key, value in own.items() if value}
+    return values | _index_values(
+        cluster,
         [
             *listing.list_settings_at(("packages",), cluster.list_packages(host), ()),
             *listing.list_settings_at(("docker", "settings"), cluster.merge_docker_settings(host), {}),
             *listing.list_settings_at(("mesos", "agent"), cluster.agent(host), None, Section(MesosAgent)),
-        ]
+        ],
     )
 
 
-def _index_values(settings: Iterable[EffectiveSetting]) -> dict[str, Any]:
+def _index_values(cluster: Cluster, settings: Iterable[EffectiveSetting]) -> dict[str, AppliedValue]:
     """Return the values that differ from their built-in default, by key."""
-    values = {item.key: _omit_folders(item.key, item.value) for item in settings}
-    return {key: value for key, value in values.items() if value not in (_get_default(key), {})}
+    values = {}
+    for item in settings:
+        value = _omit_folders(item.key, item.value)
+        if value not in (_get_default(item.key), {}):
+            values[item.key] = AppliedValue(value, item.key in cluster.origins.stated, item.digest)
+    return values
 
 
 def _omit_folders(key: str, value: Any) -> Any:
@@ -136,12 +150,17 @@ def _compare_host(old: SettingsByScope, new: SettingsByScope) -> Iterator[Settin
         for key in (old[scope].keys() | new[scope].keys()).difference(_LOCAL_KEYS):
             unset = AppliedValue(_get_default(key), False)
             before, after = old[scope].get(key, unset), new[scope].get(key, unset)
-            if before.value != after.value:
-                caution = _find_caution(key, before.value, after.value)
-                is_line_gone = before.is_stated and not after.is_stated
-                yield SettingChange(
-                    key=key, old=before.value, new=after.value, is_line_gone=is_line_gone, caution=caution
-                )
+            # An earlier release may have stored a part of the value that is hidden today.
+            old_value = before.value if before.value == after.value else hide_secrets(key, before.value)
+            if old_value != after.value:
+                caution = _find_caution(key, old_value, after.value)
+            elif after.hides_change_from(before):
+                # A secret that is replaced is also removed.
+                caution = _REPLACED_SECRET if _find_caution(key, old_value, None) else ""
+            else:
+                continue
+            is_line_gone = before.is_stated and not after.is_stated
+            yield SettingChange(key=key, old=old_value, new=after.value, is_line_gone=is_line_gone, caution=caution)
 
 
 def concerns(key: str, host: Host) -> bool:

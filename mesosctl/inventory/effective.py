@@ -6,11 +6,14 @@ Secrets are never shown.
 
 import dataclasses
 import hashlib
-import re
+import hmac
+import json
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
+from functools import partial
 from typing import Any
 
+from mesosctl.errors import InventoryError
 from mesosctl.inventory import host_settings
 from mesosctl.inventory.spec import COMPONENT_SECTIONS, INVENTORY
 from mesosctl.inventory.yaml_text import format_flow
@@ -51,6 +54,8 @@ class EffectiveSetting:
     line: int | None = None
     """The line of the inventory that sets the key, if any."""
     note: str = ""
+    digest: str = ""
+    """A keyed hash of the real value, if `value` hides some of it and the `Listing` has a key."""
 
     @property
     def text(self) -> str:
@@ -62,7 +67,7 @@ class EffectiveSetting:
         return f"{origin}: {self.note}" if self.note else origin
 
     def as_dict(self) -> dict[str, Any]:
-        return {**dataclasses.asdict(self), "origin": str(self.origin)}
+        return {"key": self.key, "value": self.value, "origin": str(self.origin), "line": self.line, "note": self.note}
 
 
 def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
@@ -85,10 +90,11 @@ def summarize_file(text: str) -> str:
 class Listing:
     """Turns the values of one cluster into `EffectiveSetting`s."""
 
-    def __init__(self, cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> None:
+    def __init__(self, cluster: DeclaredCluster, lines: Mapping[KeyPath, int], digest_key: str = "") -> None:
         marathon = dataclasses.replace(cluster.marathon, flags=gpus.complete_flags(cluster))
         self._cluster = dataclasses.replace(cluster, marathon=marathon)
         self._lines = lines
+        self._digest_key = digest_key
         self._mask = Mask(cluster)
 
     def list_cluster_settings(self) -> Iterator[EffectiveSetting]:
@@ -154,33 +160,53 @@ class Listing:
         """Return the setting at `path` with its origin. Whatever may be a secret is hidden."""
         # `cluster.origins` records which keys got a default, and which defaults were left out.
         key, origins = ".".join(path), self._cluster.origins
-        free_name = re.search(r"(?:flags|settings|attributes)\.(.*)", key)
-        shown_value = hide_secrets(self._to_json(value), free_name[1] if free_name else "")
+        shown_value = hide_secrets(key, self._to_json(value))
+        make = partial(EffectiveSetting, key=key, value=shown_value, digest=self._make_digest(key, value, shown_value))
 
         left_out = [default for default in origins.left_out if default.key == key]
         if line:
-            return EffectiveSetting(key=key, value=shown_value, origin=Origin.INVENTORY, line=line)
+            return make(origin=Origin.INVENTORY, line=line)
         if key in origins.defaulted:
             # A default may apply to the cluster as a whole, and yet be left out on hosts that cannot support it.
             hosts = [host for default in left_out for host in default.hosts]
-            note = f"left out on {', '.join(hosts)}" if hosts else ""
-            return EffectiveSetting(key=key, value=shown_value, origin=Origin.DEFAULT, note=note)
+            return make(origin=Origin.DEFAULT, note=f"left out on {', '.join(hosts)}" if hosts else "")
         if left_out:
-            return EffectiveSetting(key=key, value=shown_value, origin=Origin.LEFT_OUT, note=left_out[0].reason)
-        return EffectiveSetting(key=key, value=shown_value, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
+            return make(origin=Origin.LEFT_OUT, note=left_out[0].reason)
+        return make(origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
 
-    def _to_json(self, value: Any) -> Any:
-        """Return a value as JSON. Secrets are masked, and a text with several lines is replaced by its line count."""
+    def _make_digest(self, key: str, value: Any, shown_value: Any) -> str:
+        """Return `KEY_ID:HASH` for a value that is not fully shown. Return "" if this command lacks the secret."""
+        if not self._digest_key:
+            return ""
+        try:
+            real_value = self._to_json(value, reveals=True)
+        except InventoryError:
+            return ""
+        if real_value == shown_value:
+            return ""
+
+        def sign(text: str) -> str:
+            return hmac.new(self._digest_key.encode(), text.encode(), "sha256").hexdigest()
+
+        return f"{sign('id')[:8]}:{sign(json.dumps([key, real_value], sort_keys=True))[:32]}"
+
+    def _to_json(self, value: Any, *, reveals: bool = False) -> Any:
+        """Return a value as JSON. Unless it `reveals`, secrets are masked, and a longer text becomes its line count."""
+        convert = partial(self._to_json, reveals=reveals)
         if value is None or isinstance(value, bool | int | float):
             return value
+        if isinstance(value, Secret) and reveals:
+            return value.reveal()
         if isinstance(value, Secret):
             # A secret that is written into the inventory itself has no reference such as `env:NAME` to show.
             return HIDDEN if value.reference == LITERAL else value.reference
         if isinstance(value, Mapping):
-            return {name: self._to_json(item) for name, item in value.items()}
+            return {name: convert(item) for name, item in value.items()}
         if isinstance(value, tuple | list):
-            return [self._to_json(item) for item in value]
+            return [convert(item) for item in value]
         if dataclasses.is_dataclass(value) and not isinstance(value, ProxyUrl):
-            return {field.name: self._to_json(getattr(value, field.name)) for field in dataclasses.fields(value)}
+            return {field.name: convert(getattr(value, field.name)) for field in dataclasses.fields(value)}
         text = str(value)
+        if reveals:
+            return text
         return f"({len(text.splitlines())} lines)" if "\n" in text else self._mask(text)

@@ -12,6 +12,12 @@ class AppliedValue(msgspec.Struct, frozen=True, array_like=True):
     """The value as JSON, without secrets."""
     is_stated: bool
     """Whether the inventory had a line for the key."""
+    digest: str = ""
+    """`KEY_ID:HASH` of the real value, if `value` hides some of it. The key is stored apart, and only on masters."""
+
+    def hides_change_from(self, old: AppliedValue) -> bool:
+        """Whether the real values differ. That is unknown, and so False, unless both digests have the same key."""
+        return self.digest != old.digest and self.digest.partition(":")[0] == old.digest.partition(":")[0]
 
 
 SettingsByScope = dict[str, dict[str, AppliedValue]]
@@ -42,6 +48,11 @@ class SettingChange:
     hosts: tuple[str, ...] = ()
     is_everywhere: bool = False
     """Whether these are all the hosts that the key concerns."""
+
+    @property
+    def is_hidden(self) -> bool:
+        """Whether only a secret part of the value has changed."""
+        return bool(self.old == self.new)
 
 
 def parse_applied_settings(text: str) -> AppliedSettings:

@@ -1,9 +1,14 @@
 """Shows how an operation changes the settings that were last applied, and stores the new ones on the hosts.
 
 Each host keeps its own copy, which is written only after a run has succeeded there. So the comparison is also right for
-a colleague's clone, and after `--limit`, a failure or Ctrl-C. The copy is only shown, and decides nothing.
+a colleague's clone, and after `--limit`, a failure or Ctrl-C.
+
+A copy has no secrets, but a keyed hash of each. The key is random, and only the masters store it, so that every
+operator finds it. A copy alone therefore confirms no guess. Root on a master could test guesses against that master's
+own copy, but its files have those secrets in plain text anyway.
 """
 
+import secrets
 import time
 from collections.abc import Collection, Sequence
 
@@ -11,12 +16,12 @@ import msgspec
 
 from mesosctl.engine.probe import ask_without_failing
 from mesosctl.inventory import applied
-from mesosctl.model import Cluster, Host
-from mesosctl.model.applied_settings import AppliedSettings, SettingChange, SettingsByScope
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.applied_settings import AppliedSettings, AppliedValue, SettingChange, SettingsByScope
 from mesosctl.model.report import Report, Status
 from mesosctl.operations.base import PlannedRun
 from mesosctl.operations.context import ClusterReader
-from mesosctl.resources.program import APPLIED_SETTINGS, STATE_DIR
+from mesosctl.resources.program import APPLIED_SETTINGS, DIGEST_KEY, STATE_DIR
 from mesosctl.support.text import host_list
 from mesosctl.templates.filters import sh
 
@@ -25,9 +30,8 @@ def find_changes(run: PlannedRun, hosts: Collection[str] | None = None) -> list[
     """Return how a run's settings differ from those that its hosts, or only these `hosts`, have stored."""
     cluster = run.context.cluster
     selected = (host for host in run.context.limit.hosts if run.components and (hosts is None or host.name in hosts))
-    new = applied.list_settings(
-        cluster, {host.name: run.components | _list_proxy_stages(run, host) for host in selected}
-    )
+    components = {host.name: run.components | _list_proxy_stages(run, host) for host in selected}
+    new = applied.list_settings(cluster, components, _find_digest_key(run.context))
     return applied.compare_settings(cluster, {name: _get_stored(run.context, name).scopes for name in new}, new)
 
 
@@ -66,19 +70,26 @@ def show_changes(run: PlannedRun, dry_run: Report | None) -> list[SettingChange]
 
 def store(context: ClusterReader, cluster: Cluster, runs: Sequence[PlannedRun], *, skipped: Collection[str]) -> None:
     """Store the settings of `cluster` that these runs have applied, on all their hosts except the `skipped` ones."""
+    components = _list_components(runs, skipped)
+    if not components:
+        return
+    masters = {host.name for host in cluster.with_role(Role.MASTER)}
+    key = _find_digest_key(context) or (secrets.token_hex(32) if masters & components.keys() else "")
+
     texts: dict[str, str] = {}
-    draft = f"{APPLIED_SETTINGS}.new"
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
-    for name, scopes in _list_settings(cluster, runs).items():
+    for name, scopes in applied.list_settings(cluster, components, key).items():
         old = _get_stored(context, name).scopes
-        # The settings of a lost role stay, because its data do, and the role may return with a shorter retention.
-        if name not in skipped and old | scopes != old:
-            texts[name] = msgspec.json.encode(AppliedSettings(time=now, scopes=old | scopes)).decode()
+        new = _drop_digests_of_lost_roles(old, cluster.host(name)) | scopes
+        present_key = context.facts[name].record.digest_key if name in context.facts else ""
+        if new != old or present_key != (key if name in masters else ""):
+            texts[name] = msgspec.json.encode(AppliedSettings(time=now, scopes=new)).decode()
 
     def build_script(host: Host) -> str:
+        write_key = _format_writing(DIGEST_KEY, key) if host.name in masters else f"rm -f {DIGEST_KEY}"
+        write = f"{_format_writing(APPLIED_SETTINGS, texts[host.name])} && {write_key}"
         # A host without a manifest has got nothing from mesosctl, and must stay without a trace.
-        write = f"printf '%s\\n' {sh(texts[host.name])} >{draft} && mv {draft} {APPLIED_SETTINGS}"
-        return f"if [ ! -f {STATE_DIR}/manifest ] || {{ {write}; }}; then tell stored yes; fi\n"
+        return f"if [ ! -f {STATE_DIR}/manifest ] || (umask 077 && {write}); then tell stored yes; fi\n"
 
     if texts:
         hosts = list(map(cluster.host, texts))
@@ -89,12 +100,31 @@ def store(context: ClusterReader, cluster: Cluster, runs: Sequence[PlannedRun], 
             context.events.warn(f"note: could not write {where}, so a later plan may list this edit again")
 
 
-def _list_settings(cluster: Cluster, runs: Sequence[PlannedRun]) -> dict[str, SettingsByScope]:
+def _list_components(runs: Sequence[PlannedRun], skipped: Collection[str]) -> dict[str, set[str]]:
     components: dict[str, set[str]] = {}
     for run in (run for run in runs if run.components):
         for host in run.context.limit.hosts:
-            components.setdefault(host.name, set()).update(run.components)
-    return applied.list_settings(cluster, components) if components else {}
+            if host.name not in skipped:
+                components.setdefault(host.name, set()).update(run.components)
+    return components
+
+
+def _drop_digests_of_lost_roles(scopes: SettingsByScope, host: Host) -> SettingsByScope:
+    """The settings of a lost role stay, because its data do, and the role may return with a shorter retention."""
+    kept = dict(scopes)
+    for name, values in scopes.items():
+        if not applied.concerns(name, host):
+            kept[name] = {key: AppliedValue(stored.value, stored.is_stated) for key, stored in values.items()}
+    return kept
+
+
+def _format_writing(path: str, text: str) -> str:
+    return f"printf '%s\\n' {sh(text)} >{path}.new && mv {path}.new {path}"
+
+
+def _find_digest_key(context: ClusterReader) -> str:
+    """Return the masters' key, or "" if none has one. The next run that stores settings makes different keys equal."""
+    return min(filter(None, (facts.record.digest_key for facts in context.facts.values())), default="")
 
 
 def _get_stored(context: ClusterReader, name: str) -> AppliedSettings:

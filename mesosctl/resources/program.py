@@ -57,6 +57,7 @@ _PLAIN_CHECK = re.compile(r":|true|(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+
 STATE_DIR = "/var/lib/mesosctl"
 """The folder in which a host keeps what `mesosctl reset` needs to undo changes. The prelude calls it `$S`."""
 APPLIED_SETTINGS = f"{STATE_DIR}/settings.json"
+DIGEST_KEY = f"{STATE_DIR}/settings.key"
 """The settings of the last successful run on a host. See `operations/settings_edit.py`."""
 
 PACKAGE_BY_CONFFILE = {
@@ -155,7 +156,7 @@ def compile_program(
         body.append(_compile_log_variables(resources, lock))
         # These change a host without recording its settings. The file goes first, because they may be interrupted.
         if mode.revert or lock.action in ("rollback", "ansible"):
-            body.append(f"[ ! -e {APPLIED_SETTINGS} ] || rm -f {APPLIED_SETTINGS}\n")
+            body.append(f"[ ! -e {APPLIED_SETTINGS} ] || rm -f {APPLIED_SETTINGS} {DIGEST_KEY}\n")
     # A directory for a service's data or logs has `entries`: patterns for the files that the service writes. The
     # prelude treats everything else in that directory as somebody else's files. But the directory of one service may
     # lie inside the directory of another. So the shell variable `managed` lists all these directories, and the prelude

@@ -26,6 +26,8 @@ def _format_row(change: SettingChange) -> tuple[str, str]:
         return hosts, f"{verb} the role {change.key.removeprefix('roles.')}"
 
     text = _format_list_change(change.old, change.new) or f"{format_value(change.old)} → {format_value(change.new)}"
+    if change.is_hidden:
+        text = "changed (the value is hidden)"
     where = "" if change.is_everywhere else f" on {hosts}"
     return change.key, text + where + (" (the line is gone)" if change.is_line_gone else "")
 

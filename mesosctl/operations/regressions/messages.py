@@ -99,6 +99,8 @@ def _describe_old_value(change: SettingChange) -> str:
     if change.key.startswith("roles."):
         return f"{hosts} {'with' if change.old else 'without'} the role {change.key.removeprefix('roles.')}"
     setting = f"no {change.key}" if change.old is None else f"{change.key}: {format_flow(change.old)}"
+    if change.is_hidden:
+        setting = f"the previous value of {change.key}"
     return setting if change.is_everywhere else f"{setting} on {hosts}"
 
 

@@ -16,7 +16,7 @@ from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.model.applied_settings import parse_applied_settings
-from mesosctl.resources.program import APPLIED_SETTINGS
+from mesosctl.resources.program import APPLIED_SETTINGS, DIGEST_KEY
 from mesosctl.resources.types import Obstacle
 from mesosctl.transport import LoginMethod, TransportError, pool, ssh
 from mesosctl.transport.host_key_scan import HostKeyScan, State
@@ -42,8 +42,10 @@ class FakeHost:
 
     def store_settings(self, script):
         """Keep the applied settings, if the script writes them."""
-        if written := re.search(rf"printf '%s.n' ('.*') >{APPLIED_SETTINGS}.new", script):
+        if written := re.search(rf"printf '%s.n' ('.*?') >{APPLIED_SETTINGS}.new", script):
             self.set_settings(shlex.split(written[1])[0])
+            key = re.search(rf"(\w+)'? >{DIGEST_KEY}.new", script)
+            self.facts = replace(self.facts, record=replace(self.facts.record, digest_key=key[1] if key else ""))
 
     def set_settings(self, text):
         self.facts = replace(self.facts, record=replace(self.facts.record, settings=parse_applied_settings(text)))

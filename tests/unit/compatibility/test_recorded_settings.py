@@ -3,7 +3,6 @@
 import json
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from mesosctl.inventory import applied
@@ -51,7 +50,8 @@ def test_the_settings_keep_every_scope_and_key(release: str, name: str) -> None:
     settings = parse_applied_settings(stored)
     assert settings.scopes[""]["name"] == AppliedValue("record", is_stated=True)
     assert settings.scopes.keys() <= applied.SCOPES.keys(), "a renamed scope would count as never applied"
-    assert not recorded.lost(json.loads(stored)["scopes"], json.loads(msgspec.json.encode(settings.scopes)))
+    for scope, values in json.loads(stored)["scopes"].items():
+        assert settings.scopes[scope] == {key: AppliedValue(*fields) for key, fields in values.items()}
 
 
 @pytest.mark.parametrize("release", RELEASES)

@@ -1,7 +1,9 @@
 """The lists of settings hide secrets at any depth, and a change gets the caution that its key declares."""
 
+import re
 from pathlib import Path
 
+import msgspec
 import pytest
 import yaml
 
@@ -24,8 +26,8 @@ def load(text, folder="."):
     return resolve_cluster(load_inventory(path))
 
 
-def list_settings(cluster):
-    return applied.list_settings(cluster, {"h": COMPONENT_NAMES})
+def list_settings(cluster, key="k"):
+    return applied.list_settings(cluster, {"h": COMPONENT_NAMES}, key)
 
 
 def compare(old, new):
@@ -37,6 +39,7 @@ def compare(old, new):
     [
         "docker: {settings: {log-opts: {splunk-token: '7654321'}}}",
         "docker: {settings: {log-opts: {sumo-url: 'https://s.example/http/7654321aaaaaaaaaaaaaaaa=='}}}",
+        "docker: {settings: {log-opts: {splunk-url: 'http://s.example:9/7654321'}}}",
         "docker: {settings: {proxies: {http-proxy: 'http://me:7654321/x@p.example'}}}",
         "docker: {settings: {labels: [a=b, api-key=7654321]}}",
         "docker: {settings: {runtimes: {r: {list: [{password: /7654321}]}}}}",
@@ -56,7 +59,21 @@ def test_no_list_has_a_secret(cli, text):
     cluster = load(text)
     for listed in (str(list_effective_settings(cluster, {})), str(list_settings(cluster))):
         assert "***" in listed
-        assert "7654321" not in listed
+        assert "7654321" not in re.sub(r"digest='.*?'", "", listed)
+
+    [change, *_] = compare(text, text.replace("7654321", "1234567"))
+    assert change.is_hidden
+    assert compare(text, text) == []
+    assert applied.compare_settings(cluster, list_settings(cluster, "other"), list_settings(cluster)) == []
+
+
+def test_a_token_that_an_earlier_release_has_stored_is_not_shown(cli):
+    key = "docker.settings.log-opts.splunk-url"
+    old = {"h": {"docker": {key: AppliedValue("http://s.example/7654321", True)}}}
+    for host, expected in (("s", []), ("t", ["http://s.example/***"])):
+        cluster = load(f"docker: {{settings: {{log-opts: {{splunk-url: 'http://{host}.example/7654321'}}}}}}")
+        changes = applied.compare_settings(cluster, old, list_settings(cluster))
+        assert [change.old for change in changes if change.key == key] == expected
 
 
 def test_a_quoted_line_has_no_query_of_a_url():
@@ -82,6 +99,8 @@ def test_a_quoted_line_has_no_query_of_a_url():
         ("hardening: {private_images: %s}", True, False, "Tasks or other users"),
         ("ingress: {groups: %s}", ["a"], ["a", "b"], "Apps of the added group"),
         ("docker: {settings: %s}", {}, {"iptables": False}, "After the next reboot"),
+        ("docker: {settings: {log-opts: {max-size: 1m, %s}}}", "", "max-file: 5", ""),
+        ("docker: {settings: {log-opts: {max-size: 1m, %s}}}", "max-file: 5", "", "Containers' older output"),
     ],
 )
 def test_a_caution_follows_from_the_two_values(cli, section, old, new, caution):
@@ -117,3 +136,11 @@ def test_every_scope_names_a_component():
 def test_format_1_is_read():
     stored = parse_applied_settings('{"format":1,"time":"then","scopes":{"ingress":{"ingress.timeout":[3,true]}}}')
     assert (stored.time, stored.scopes) == ("then", {"ingress": {"ingress.timeout": AppliedValue(3, is_stated=True)}})
+
+
+def test_a_reader_that_knows_no_digests_gets_the_rest():
+    class OldValue(msgspec.Struct, array_like=True):
+        value: str
+        is_stated: bool
+
+    assert msgspec.json.decode(msgspec.json.encode(AppliedValue("***", True, "a:b")), type=OldValue).value == "***"

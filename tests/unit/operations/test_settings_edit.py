@@ -206,6 +206,23 @@ def test_hosts_store_no_secret_and_no_local_path(cluster, monkeypatch):
     assert not any(text in stored for text in ("hidden", str(Path.cwd()), "http_credentials", "mesos.tls"))
 
 
+def test_a_new_password_is_listed_as_changed_and_only_the_masters_have_the_key(cluster, monkeypatch):
+    monkeypatch.setenv("PASSWORD", "hidden-1")
+    cluster.set("docker.logins", {"r.example": {"username": "deploy", "password": "env:PASSWORD"}})
+    cluster.bootstrap()
+    keys = {name: host.facts.record.digest_key for name, host in cluster.hosts.items()}
+    assert {name for name in keys if keys[name]} == {"m1", "m2", "m3"}
+
+    monkeypatch.setenv("PASSWORD", "hidden-2")
+    assert plan(cluster) == ["docker.logins.r.example.password changed (the value is hidden)"]
+    cluster.bootstrap("--limit", "a1")
+    assert plan(cluster) == ["docker.logins.r.example.password changed (the value is hidden) on a2"]
+
+    digest = cluster.hosts["a1"].facts.record.settings.scopes["docker"]["docker.logins.r.example.password"].digest
+    audit = cluster.bootstrap("-o", "json", command=["audit"])
+    assert not any(text in audit for text in ("hidden-", keys["m1"], digest))
+
+
 @pytest.mark.parametrize(
     ("days", "retention", "options", "code"),
     [(90, None, (), 4), (90, None, ("--accept", "metrics-retention"), 2), (90, 15, (), 2), (15, None, (), 2)],
