@@ -147,7 +147,10 @@ apply_service() {
 		if [ -n "$_idle" ]; then stays_up "$3" "$2"; else wait_ready "$5" "$4" "$3" "$2" "${11}" "${12}"; fi ||
 			fail "$1" "$late" "$(why "$3" "$2" "${10}"; name_stopped_dependents "$2")"
 	fi
-	[ ! -e "$S/dirty/$2" ] || rm -f "$S/dirty/$2"
+	# A process that was left running has not read its new files, so its restart stays due.
+	if [ -e "$S/dirty/$2" ] && { [ -n "$_do$exiting" ] || [ -z "$active" ] || was_started_by_package "$2"; }; then
+		rm -f "$S/dirty/$2"
+	fi
 	forget "$1" "restarting $2"
 	if [ -z "$_what" ] && [ "$6" = 0 ] && was_started_by_package "$2"; then
 		_what=start

@@ -31,3 +31,20 @@ def test_a_restart_is_announced_without_a_loaded_unit(tmp_path: Path, state: str
     """
     output = subprocess.check_output(["sh", "-c", script, "sh", SERVICES, tmp_path], text=True)
     assert output.splitlines() == announced
+
+
+@pytest.mark.parametrize(
+    ("state", "is_kept"), [("active=1", True), ("active=1 _do=restart", False), ("active=", False)]
+)
+def test_a_restart_stays_due_while_the_old_process_runs(tmp_path: Path, state: str, is_kept: bool) -> None:
+    marker = tmp_path / "dirty" / "testd"
+    marker.parent.mkdir()
+    marker.touch()
+    script = f"""
+        . "$1"
+        S=$2 {state}
+        for name in say forget record control; do eval "$name() {{ :; }}"; done
+        apply_service 0 testd script '' 60 0 0 1 '' '' '' 0
+    """
+    subprocess.run(["sh", "-c", script, "sh", SERVICES.parent / "changes" / "services.sh", tmp_path], check=True)
+    assert marker.exists() is is_kept
