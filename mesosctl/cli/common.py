@@ -131,12 +131,15 @@ accept_option = click.option(
     help="Continue although a check refuses. REFUSAL is the id in its message. Some checks protect data, so read "
     "`mesosctl explain REFUSAL` first. Repeatable.",
 )
-accept_downgrade_option = click.option(
+_LOSSES = ("lost-service", "lost-offers", "lost-launch", "lost-tasks", "lost-apps", "not-checked")
+accept_side_effects_option = click.option(
     "--accept",
     "accepted",
-    type=click.Choice(["downgrade"]),
+    metavar="ID",
+    type=click.Choice(["downgrade", "other-edits", *_LOSSES]),
     multiple=True,
-    help="Install this mesosctl's version of Mesos and Marathon although the cluster runs a newer one.",
+    help="Continue despite the refusal or loss with this id. `downgrade` installs this mesosctl's version although the "
+    "cluster runs a newer one, and `other-edits` also applies risky edits of the inventory. Repeatable.",
 )
 diff_option = click.option("--diff", is_flag=True, help="Show changes to files as diffs.")
 

@@ -161,7 +161,12 @@ class Operation[P: Plan, R: Outcome](ABC):
     checks_services = False
     """Whether the cluster must afterwards be able to do all that it could before. See `operations/regressions`.
 
-    Such an operation applies edits of the inventory, so its plan also shows the changed settings.
+    Any other operation makes these checks if it applies edits of the inventory along with its own change.
+    """
+    requested_settings: tuple[str, ...] = ()
+    """The beginnings of the inventory keys that the operator has asked to apply, by running this operation.
+
+    An edit of another key is refused if it has a caution.
     """
     tries_proxy = False
     """Whether the operation's `check` tests the proxy.

@@ -411,6 +411,16 @@ class ClusterWriter(ClusterReader):
         self.events.on_run_finished(run.report, may_change_hosts=True)
         return run.report
 
+    def apply_inventory(self, *, release_locks: bool = False) -> Report:
+        """Apply the steps of `bootstrap` as a part of another operation.
+
+        The first such run brings the inventory's edits to the hosts, so it has all the checks of a `bootstrap`.
+        """
+        report = self.apply_steps(workflow.build_bootstrap_steps(self.limit), release_locks=release_locks, guarded=True)
+        if self.lazy_guard:
+            self.lazy_guard.finish(report, self.cluster)
+        return report
+
     def open_writing_run(self, *, release_locks: bool = False) -> AbstractContextManager[ApplyingRun]:
         """Open a run in which the caller changes the selected hosts directly, without steps and without safety
         checks.

@@ -11,6 +11,7 @@ own copy, but its files have those secrets in plain text anyway.
 import secrets
 import time
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 import msgspec
 
@@ -18,10 +19,12 @@ from mesosctl.engine.probe import ask_without_failing
 from mesosctl.inventory import applied
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.applied_settings import AppliedSettings, AppliedValue, SettingChange, SettingsByScope
-from mesosctl.model.report import Report, Status
-from mesosctl.operations.base import PlannedRun
+from mesosctl.model.report import Status
+from mesosctl.operations.base import Plan, PlannedRun
 from mesosctl.operations.context import ClusterReader
+from mesosctl.problems import Problem
 from mesosctl.resources.program import APPLIED_SETTINGS, DIGEST_KEY, STATE_DIR
+from mesosctl.settings.cautions import is_removed
 from mesosctl.support.text import host_list
 from mesosctl.templates.filters import sh
 
@@ -42,11 +45,11 @@ def _list_proxy_stages(run: PlannedRun, host: Host) -> set[str]:
     return {step.stage.name for step in steps if step.resources(context.cluster, host, context.facts[host.name])}
 
 
-def show_changes(run: PlannedRun, dry_run: Report | None) -> list[SettingChange]:
-    """Show and return the changed settings of the hosts that a run changes. Without a `dry_run`, make one if needed."""
-    context = run.context
+def show_changes(run: PlannedRun, plan: Plan) -> list[SettingChange]:
+    """Show and return the changed settings of the hosts that a plan's first run changes."""
+    context, dry_run = run.context, plan.report
     names = [host.name for host in context.limit.hosts if host.name in context.facts]
-    if not dry_run and find_changes(run):
+    if plan.steps and not dry_run and find_changes(run):
         # A run on only the edited hosts could be refused, because some changes are safe only on the whole cluster.
         dry_run = context.dry_run_steps(run.steps)
         if dry_run.interrupted:
@@ -66,6 +69,33 @@ def show_changes(run: PlannedRun, dry_run: Report | None) -> list[SettingChange]
         since = min(stored[name].time for change in changes for name in change.hosts)
         context.events.show_setting_changes(since, changes)
     return changes
+
+
+def select_edits(context: ClusterReader, run: PlannedRun, changes: Sequence[SettingChange]) -> list[SettingChange]:
+    """Return those of a run's changes that were in the inventory before the operation edited it itself.
+
+    `context` has that inventory. A further lost host does not count, because an interrupted removal leaves it behind.
+    """
+    if changes and run.context.cluster is not context.cluster:
+        keys = {change.key for change in find_changes(replace(run, context=context))}
+        changes = [change for change in changes if change.key in keys]
+    return [change for change in changes if change.key != "lost_hosts" or is_removed(change.old, change.new)]
+
+
+def find_refusals(edits: Sequence[SettingChange], context: ClusterReader, requested: tuple[str, ...]) -> list[Problem]:
+    """Return a refusal if an edit has a caution, and its key begins with none of the `requested` texts."""
+    keys: dict[str, None] = {}
+    for edit in edits:
+        # `safety_checks/old_defaults.py` decides about a default that a release has changed.
+        is_new_default = edit.key in context.cluster.origins.defaulted and not edit.is_line_gone
+        if edit.caution and not (is_new_default or edit.key.startswith(requested)):
+            keys[edit.key] = None
+    if not keys:
+        return []
+
+    what = f"`{context.action}` would also apply a risky edit of the inventory: {', '.join(keys)}"
+    fix = "undo the edit or update your checkout, or first apply it with `mesosctl bootstrap`"
+    return [Problem("other-edits", (), what, fix, may_be_accepted=True)]
 
 
 def store(context: ClusterReader, cluster: Cluster, runs: Sequence[PlannedRun], *, skipped: Collection[str]) -> None:

@@ -54,8 +54,16 @@ class LazyGuard:
     has_unconfirmed_change: bool
     """Whether an earlier run has not passed its check. The guard is then needed even if nothing changes."""
     guard: StageGuard | None = None
+    is_finished: bool = False
 
     def start_if_needed(self, run: Run, changes: ServiceChanges) -> StageGuard | None:
-        if not self.guard and (self.has_unconfirmed_change or changes.reconfigured or changes.restarted):
+        is_needed = self.has_unconfirmed_change or changes.reconfigured or changes.restarted
+        if is_needed and not (self.guard or self.is_finished):
             self.guard = self.create(run, changes)
         return self.guard
+
+    def finish(self, report: Report, cluster: Cluster) -> None:
+        """Conclude the checks, and leave the operation's further runs without a guard."""
+        guard, self.guard, self.is_finished = self.guard, None, True
+        if guard:
+            guard.conclude(report, cluster)

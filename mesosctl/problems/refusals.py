@@ -34,8 +34,8 @@ class SafetyRefusal(RefusedError):
         return "\n".join(lines)
 
     def explain_how_to_accept(self, refusal: Problem) -> str:
-        if refusal.id == "downgrade":  # every command that installs the runtime accepts this id
-            return "add --accept downgrade to this command"
+        if refusal.id in ("downgrade", "other-edits"):  # every command that reports these ids accepts them
+            return f"add --accept {refusal.id} to this command"
         # This is deliberately not a whole command to copy. Such a command would lack the operator's other arguments,
         # and without their --limit it would accept the problem for more hosts.
         return f"add --accept {refusal.id} to `mesosctl {self._command}`"

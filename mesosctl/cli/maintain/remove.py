@@ -12,7 +12,7 @@ Both commands also accept a host that the inventory file no longer lists. There 
 import click
 
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.cli.common import RunOptions, accept_downgrade_option, complete_host
+from mesosctl.cli.common import RunOptions, accept_side_effects_option, complete_host
 from mesosctl.cli.connection import open_host_session
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
@@ -29,7 +29,7 @@ from mesosctl.operations.hosts.replace import Replace
 @click.command(short_help="Take a host out of the cluster permanently.")
 @with_output_document("remove")
 @click.argument("host", shell_complete=complete_host)
-@accept_downgrade_option
+@accept_side_effects_option
 @departure_options("HOST")
 def remove(
     host: str,
@@ -79,7 +79,7 @@ def remove(
 @with_output_document("replace")
 @click.argument("old", shell_complete=complete_host)
 @click.argument("new", metavar="NEW=ADDRESS")
-@accept_downgrade_option
+@accept_side_effects_option
 @departure_options("OLD")
 def replace(
     old: str,

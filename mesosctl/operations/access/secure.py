@@ -40,6 +40,14 @@ This operation skips that check with `context.waiving`, because the check cannot
 credentials. Instead, `_require_credentials` asks the master which frameworks have no credential, before
 passwords become mandatory.
 """
+_SECURITY_SETTINGS = (
+    "secure",
+    "mesos.authentication",
+    "mesos.tls",
+    "zookeeper.credentials",
+    "zookeeper.tls",
+    "marathon.flags.http_credentials",
+)
 
 
 class SecureChange(StrEnum):
@@ -88,6 +96,7 @@ class Secure(Operation[SecurePlan, SecureOutcome]):
         # that check does not apply.
         self.waived_checks = [LOST_AUTHORITY] if pause else []
         self.command_for_accept_hint = "secure --rotate" if rotate else "secure"
+        self.requested_settings = () if self.change is SecureChange.ROTATE else _SECURITY_SETTINGS
 
     def preconditions(self) -> Sequence[Precondition]:
         all_hosts_selected = require_all_hosts_selected("a cluster is secured on all hosts at once")
@@ -150,7 +159,7 @@ class Secure(Operation[SecurePlan, SecureOutcome]):
     def apply(self, plan: SecurePlan, context: ClusterWriter) -> SecureOutcome:
         context = context.waiving(FRAMEWORK_AUTHENTICATION_CHECK)
         if self.change is SecureChange.BOOTSTRAP:
-            return SecureOutcome(report=context.apply_steps(plan.steps, release_locks=True))
+            return SecureOutcome(report=context.apply_steps(plan.steps, release_locks=True, guarded=True))
         if self.change is SecureChange.ROTATE:
             return rotate_secrets(context, pause=self._pause)
 
@@ -234,7 +243,7 @@ def _set_secure_and_bootstrap(context: ClusterWriter, secure: bool | str) -> Clu
 
 
 def _bootstrap(context: ClusterWriter) -> None:
-    raise_if_failed(context.apply_steps(workflow.build_bootstrap_steps(context.limit)), RUN_AGAIN_ADVICE)
+    raise_if_failed(context.apply_inventory(), RUN_AGAIN_ADVICE)
 
 
 def _update_zookeeper_acls(cluster: Cluster) -> None:

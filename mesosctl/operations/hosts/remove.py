@@ -443,7 +443,7 @@ def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume
 
 def apply_inventory(context: ClusterWriter, *, release_locks: bool = False) -> None:
     """Configure all hosts that answer. Raises MesosctlError afterwards if one is left with its old settings."""
-    report = context.apply_steps(workflow.build_bootstrap_steps(context.limit), release_locks=release_locks)
+    report = context.apply_inventory(release_locks=release_locks)
     if any(facts.firewall.task_port_rules or facts.firewall.added for facts in context.facts.values()):
         missed = {name: failure for name, failure in report.failures.items() if name in context.unreachable}
         port_filters.warn_of_missed_hosts(missed, context)

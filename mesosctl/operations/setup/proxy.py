@@ -54,6 +54,7 @@ class SetProxy(StepsOperation):
     # This class tests the proxy in `check`. The flag turns off the test that mesosctl would otherwise add.
     tries_proxy = True
     checks_services = True
+    requested_settings = ("proxy",)
 
     def __init__(self, url: ProxyUrl | None = None) -> None:
         """Prepare the operation. A given `url` replaces the proxy's URL in the inventory."""
@@ -139,6 +140,7 @@ class UnsetProxy(StepsOperation):
     """Applies the inventory as if it had no proxy. With `offers_edit`, offers to remove the proxy from the file too."""
 
     checks_services = True
+    requested_settings = ("proxy",)
 
     def __init__(self, *, offers_edit: bool = False) -> None:
         steps = [_make_unset_step(step) for step in STEPS]

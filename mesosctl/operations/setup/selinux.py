@@ -14,7 +14,9 @@ def set_selinux(mode: SelinuxMode) -> StepsOperation:
     Run it with the cluster that `with_selinux_mode` returns. `mode` appears only in the question to the operator.
     """
     step = Step(Stage(name="selinux", title="SELinux", components=("selinux",)), selinux.resources)
-    return StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {mode}?")
+    operation = StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {mode}?")
+    operation.requested_settings = ("selinux",)
+    return operation
 
 
 def with_selinux_mode(cluster: Cluster, mode: SelinuxMode) -> Cluster:

@@ -14,8 +14,9 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Action, Report, Status
-from mesosctl.operations import membership, proxy_gate, workflow
+from mesosctl.operations import membership, proxy_gate, settings_edit, workflow
 from mesosctl.operations.agents import agent_changes
+from mesosctl.operations.base import PlannedRun
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.operations.upgrade.package_versions import SOFTWARE
@@ -55,6 +56,8 @@ def _plan_or_raise(context: ClusterReader) -> HostSettings:
     if _has_other_changes(context):
         return _leave_everything("the inventory or mesosctl has changed since the hosts were set up or upgraded")
 
+    run = PlannedRun(context, steps)
+    refuse(settings_edit.find_refusals(settings_edit.find_changes(run), context, requested=()))
     refuse(membership.find_refusals(context, (), configures=True))
     refuse(agent_changes.find_agent_refusals(context))
     proxy_gate.check_changed_proxy_settings(context)

@@ -48,6 +48,13 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "other-edits",
+        meaning="The command was asked for something else, but would also apply an edit of the inventory that has a "
+        "caution. An outdated checkout, or another secret in your environment, looks like an edit too.",
+        advice="Undo the edit, or apply it first with `mesosctl bootstrap`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "invalid-setting",
         meaning="A value in the inventory would be ignored, lose data or open access. Commands that apply no settings, "
         "such as `status`, `backup` and `rollback`, still work with it.",

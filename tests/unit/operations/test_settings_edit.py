@@ -151,6 +151,34 @@ def test_a_role_that_returns_is_compared_with_its_last_settings(cluster):
     assert plan(cluster)[1:] == ["monitoring.retention 365 → 15 (the line is gone)", "Older metrics will be deleted."]
 
 
+@pytest.mark.parametrize("line", ["secure", "remove a2 --force"])
+def test_a_command_for_something_else_refuses_an_edit_with_a_caution(cluster, line):
+    cluster.set("mesos.agent.flags.gc_delay", "1days")
+    for option in ("--dry-run", "--yes"):
+        said = cluster.bootstrap(option, command=line.split(), expect=4)
+        assert "unset → 1days" in said
+        assert "risky edit of the inventory: mesos.agent.flags.gc_delay [other-edits]" in said
+        assert not cluster.restarts
+
+
+def test_a_removal_applies_an_accepted_edit_and_checks_the_cluster(cluster):
+    cluster.set("mesos.agent.flags.gc_delay", "1days")
+    cluster.bootstrap("--accept", "other-edits", command=["remove", "m3", "--force", "--yes"])
+    assert cluster.launches
+    assert not cluster.baselines
+    assert plan(cluster, expect=0) == []
+
+
+def test_a_removal_fails_if_an_edit_breaks_the_cluster(cluster):
+    cluster.set(*MISTAKES["no task starts"])
+    said = cluster.bootstrap(command=["remove", "m3", "--force", "--yes"], expect=1)
+    assert "The way back: no mesos.agent.flags.executor_registration_timeout\n" in said
+
+    cluster.set("mesos.agent.flags", {})
+    cluster.bootstrap()
+    assert not cluster.baselines
+
+
 def test_a_new_route_of_a_download_is_announced(cluster):
     cluster.set("proxy", {"http": PROXY, "no_proxy": ".other.example"})
     for name in ("a1", "a2"):
