@@ -59,6 +59,4 @@ def _check_trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:
         if network.endswith("/0"):
             message = f"{network} trusts every client to state its own address, which defeats all lists of networks"
             path = ("ingress", "trusted_proxies", str(index))
-            reader.report_at_path(
-                path, message, severity=Severity.WARNING, expected="the addresses of your load balancers"
-            )
+            reader.refuse_at_path(path, message, expected="the addresses of your load balancers")

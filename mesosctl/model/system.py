@@ -57,3 +57,11 @@ class Time:
     """The section `time`."""
 
     max_skew: float = setting(2.0, Number(0.1, 3600), "Seconds that a host's clock may differ from the median of all.")
+
+
+VOLATILE_DIRECTORIES = ("/tmp", "/run", "/var/run", "/dev/shm")
+"""Directories that a reboot empties."""
+
+
+def is_volatile(directory: str) -> bool:
+    return any(directory == volatile or directory.startswith(volatile + "/") for volatile in VOLATILE_DIRECTORIES)

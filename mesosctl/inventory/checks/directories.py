@@ -2,13 +2,12 @@
 
 from mesosctl.errors import Severity
 from mesosctl.model import DeclaredCluster, Role
+from mesosctl.model.system import VOLATILE_DIRECTORIES, is_volatile
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 lazy from mesosctl.inventory import disks
 
-_VOLATILE_DIRECTORIES = ("/tmp", "/run", "/var/run", "/dev/shm")
-"""Directories that a reboot empties."""
 _VITAL_DIRECTORIES = (
     "/bin",
     "/dev",
@@ -68,7 +67,7 @@ def check_paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         (("zookeeper", "data_dir"), cluster.zookeeper.data_dir),
         (("zookeeper", "data_log_dir"), cluster.zookeeper.data_log_dir or ""),
     ):
-        if any(directory == volatile or directory.startswith(volatile + "/") for volatile in _VOLATILE_DIRECTORIES):
+        if is_volatile(directory):
             message = f"{directory} is emptied by a reboot, but its contents must survive one"
             reader.report_at_path(path, message, severity=Severity.WARNING, expected="a directory such as /var/lib/…")
 
@@ -98,7 +97,7 @@ def check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             cluster,
             _list_service_directories(cluster),
             (*_VITAL_DIRECTORIES, *_SHARED_DIRECTORIES),
-            _VOLATILE_DIRECTORIES,
+            VOLATILE_DIRECTORIES,
             reader,
         )
 

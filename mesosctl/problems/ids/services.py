@@ -48,6 +48,13 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "volatile-directory",
+        meaning="ZooKeeper, a master or an agent would keep its data in a directory that a reboot empties, such as "
+        "`/tmp`. That includes the apps' volumes.",
+        advice="Set its `work_dir` or `data_dir` to a directory below `/var/lib`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "other-edits",
         meaning="The command was asked for something else, but would also apply an edit of the inventory that has a "
         "caution. An outdated checkout, or another secret in your environment, looks like an edit too.",

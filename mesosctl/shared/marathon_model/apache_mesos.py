@@ -342,7 +342,7 @@ DIFFERENCES = (
         effect=Effect.MORE_RIGHTS,
         what="the container will run as its image's user, which may be root",
         fix="set Docker's parameter `user`",
-        code=Code.NO_EFFECT,
+        code=Code.DROPPED_FIELD,
     ),
     Difference(
         concerns="every Docker app",

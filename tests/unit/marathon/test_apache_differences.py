@@ -100,6 +100,12 @@ def test_a_numeric_user_is_refused_only_where_a_change_introduces_it():
     assert (codes(kept.mistakes), codes(kept.warnings)) == ([], ["unknown-reference"])
 
 
+def test_a_user_that_docker_would_not_get_is_refused_unless_the_app_has_it_already():
+    app = {"id": "/a", "user": "shop", "container": DOCKER}
+    assert codes(verdict(app).mistakes) == ["dropped-field"]
+    assert not verdict(app | {"mem": 64}, [app]).mistakes
+
+
 def test_an_app_that_cannot_get_its_secret_may_be_suspended_but_not_scaled_up():
     suspended = {"id": "/db", "container": DOCKER, "instances": 0, **SECRET}
     corrected = {"id": "/db", "container": DOCKER}

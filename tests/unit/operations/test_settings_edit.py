@@ -9,6 +9,7 @@ import msgspec
 import pytest
 
 from mesosctl.ansible import gate as ansible
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.inspection.proxy import proxy_processes
 from mesosctl.operations import gate, proxy_gate
 from mesosctl.operations.setup import remaining_overrides
@@ -268,6 +269,7 @@ def test_a_lost_retention_is_refused_unless_it_is_meant(cluster, days, retention
     ("key", "value"),
     [
         ("hosts.a1.flags.gc_disk_headroom", "10"),
+        ("ingress.trusted_proxies", ["0.0.0.0/0"]),
         ("mesos.master.flags.firewall_rules", "{}"),
         ("mesos.agent.flags.isolation", "linux/seccomp"),
         ("mesos.agent.flags.executor_environment_variables", '{"SHARD": 1}'),
@@ -280,6 +282,13 @@ def test_a_value_that_would_be_ignored_is_refused_only_where_it_is_applied(clust
     assert ": error: " in cluster.bootstrap(command=["validate"], expect=3)
     assert "[invalid-setting]" in cluster.bootstrap(expect=4)
     assert ": warning: " in cluster.bootstrap(command=["start-cluster", "--dry-run"])
+
+
+@pytest.mark.parametrize(("present", "code"), [("/var/lib/mesos", 4), ("/tmp/mesos", 2)])
+def test_a_directory_that_a_reboot_empties_is_given_to_no_further_agent(cluster, present, code):
+    cluster.set("hosts.a1.work_dir", "/tmp/mesos")
+    change_facts(cluster, "a1", "mesos", agent=ServiceConfiguration(flags={"work_dir": present}))
+    assert ("[volatile-directory]" in cluster.bootstrap(command=["plan"], expect=code)) == (code == 4)
 
 
 def test_a_rollback_is_not_held_up_by_the_inventory():
