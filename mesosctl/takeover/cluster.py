@@ -22,7 +22,7 @@ from mesosctl.support.addresses import is_loopback
 from mesosctl.support.text import host_list
 from mesosctl.takeover import mesos, proxy, zookeeper
 from mesosctl.takeover.draft import Draft
-from mesosctl.takeover.flags import find_flags
+from mesosctl.takeover.flags import find_flags, list_omissions
 from mesosctl.takeover.survey import Survey
 
 PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
@@ -81,6 +81,8 @@ def draft_inventory(
         surveys[host_name] = host.survey
         for role, program_flags in programs.items():
             flags_by_role[role][host_name] = program_flags
+            for omission in list_omissions(host.survey, PROGRAMS[role]):
+                draft.remark(host_name, omission)
         draft.hosts[host_name] = _draft_host(host, programs, draft)
 
         # The host's address within the cluster may differ from the address that the operator gave. SSH keeps using the

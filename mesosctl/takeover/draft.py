@@ -46,6 +46,7 @@ class Draft:
     remarks: list[Remark] = field(default_factory=list)
     secrets: dict[str, NeededSecret] = field(default_factory=dict)
     """The secrets that the inventory refers to, by their environment variable."""
+    _chosen: dict[KeyPath, Any] = field(default_factory=dict)
 
     def remark(self, where: str, what: str) -> None:
         self.remarks.append(Remark(where, what))
@@ -61,8 +62,11 @@ class Draft:
         return [f"{list_some(hosts, 'hosts')}: {what}" if hosts else what for what, hosts in groups.items()]
 
     def set(self, key_path: KeyPath, value: Any) -> None:
-        """Set a key, unless the value is that key's default."""
-        if find_default(key_path) != value:
+        """Set a key, unless the value is that key's default. A second, different value gets a remark instead."""
+        first = self._chosen.setdefault(key_path, value)
+        if first != value:
+            self.remark("", f"{'.'.join(key_path)} is {first} for some programs, so {value} for others is left out")
+        elif find_default(key_path) != value:
             self.put(key_path, value)
 
     def put(self, key_path: KeyPath, value: Any) -> None:

@@ -7,11 +7,13 @@ packages have files in /etc/default, and a folder with one file for each flag.
 """
 
 import re
-import shlex
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.settings.flags import LIBPROCESS_VARIABLES
-from mesosctl.takeover.survey import Survey, parse_variables
+from mesosctl.takeover.survey import Survey
+from mesosctl.tasks.proxy.overrides import shell_syntax, shell_values
+from mesosctl.tasks.proxy.overrides.edits import find_line, format_location
+from mesosctl.tasks.proxy.overrides.shell_values import Assignment
 
 VARIABLE_FILES = {
     "mesos-master": (
@@ -53,20 +55,20 @@ LIBPROCESS_VARIABLE_BY_FLAG = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
 def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
     """Return a program's flags by name, or None if the program is neither running nor configured on the host.
 
-    A flag of Marathon that takes no value is returned with the value "".
+    A flag of Marathon that takes no value is returned with the value "". For Mesos, "" is a value that cannot be known
+    without running the host's files. `list_omissions` names those.
     """
     process = survey.process(program)
     if process:
         return _parse_variables(process.environment, program) | _parse_arguments(process.arguments, program)
 
-    configured: dict[str, str] = {}
-    is_configured = False
-    for path in VARIABLE_FILES[program]:
-        if path in survey.files:
-            # An `-env.sh` file is written by the operator, so it shows that the program is meant to run on this host.
-            is_configured = is_configured or path.endswith("-env.sh")
-            configured |= _parse_variables(_read_shell_variables(survey.files[path]), program)
+    last = {assignment.name: assignment for _, assignment in _list_assignments(survey, program)}
+    variables = {name: assignment.value for name, assignment in last.items() if assignment.is_known}
+    unknown = {name: "" for name in last if name not in variables and program != "marathon"}
+    configured = _parse_variables(unknown | variables, program)
 
+    # An `-env.sh` file is written by the operator, so it shows that the program is meant to run on this host.
+    is_configured = any(path in survey.files and path.endswith("-env.sh") for path in VARIABLE_FILES[program])
     for folder in FLAG_FOLDERS[program]:
         for path, content in survey.files.items():
             if path.startswith(folder):
@@ -83,13 +85,51 @@ def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
                     argument = f"--{name[1:]}" if is_switch else f"--{name}={value}"
                     configured |= _parse_arguments([argument], program)
 
-    has_zookeeper_address = "zk" in configured or "master" in configured
+    has_zookeeper_address = configured.get("zk") or configured.get("master")
     if is_configured and program != "marathon" and not has_zookeeper_address:
         # Mesosphere's start script reads the ZooKeeper address from this file.
         url = survey.files.get("/etc/mesos/zk", "").strip()
         if url:
             configured["zk" if program == "mesos-master" else "master"] = url
     return configured if is_configured else None
+
+
+def list_omissions(survey: Survey, program: str) -> Iterator[str]:
+    """Yield a remark for each line of a program's shell files whose effect `find_flags` does not return.
+
+    A remark has the line's place and not its text, which may contain a password.
+    """
+    is_running = survey.process(program) is not None
+    for path, assignment in _list_assignments(survey, program):
+        name, text = assignment.name, survey.files[path]
+        place = f"{path}:{find_line(text, assignment.key_span[0])}"
+        if "/etc/mesos/zk" in assignment.value:
+            continue  # `find_flags` reads that file
+
+        if not _parse_variables({name: ""}, program):
+            exported = (variable.partition("=")[0] for variable in shell_syntax.list_exported_variables(text))
+            is_only_a_part = re.search(rf"\$\{{?{name}\b", text) and name not in exported
+            if not is_only_a_part:
+                yield f"{place}: {name} is left out, because it is not a flag of {program}"
+        elif not (assignment.is_known or is_running):
+            yield f"{place}: {name} is left out, because a program, a condition or another variable decides its value"
+
+    for path in VARIABLE_FILES[program]:
+        text = survey.files.get(path, "")
+        commands = (command for command in shell_syntax.list_commands(text) if not command.only_assigns)
+        if lines := [find_line(text, command.words[0].start()) for command in commands]:
+            yield f"{format_location(path, lines)}: commands are left out, and mesosctl will not run them"
+
+
+def _list_assignments(survey: Survey, program: str) -> Iterator[tuple[str, Assignment]]:
+    """Yield the assignments in a program's shell files, each with its file's path."""
+    known: dict[str, str] = {}
+    for path in VARIABLE_FILES[program]:
+        for assignment in shell_values.list_assignments(survey.files.get(path, ""), known):
+            known[assignment.name] = assignment.value
+            if not assignment.is_known:
+                del known[assignment.name]
+            yield path, assignment
 
 
 def _parse_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:
@@ -136,24 +176,3 @@ def _parse_arguments(arguments: Sequence[str], program: str) -> dict[str, str]:
         else:
             values[name] = "true"
     return values
-
-
-def _read_shell_variables(text: str) -> dict[str, str]:
-    """Return the variables that a shell file sets, as far as that can be told without running it."""
-    assignments: list[str] = []
-    for line in text.splitlines():
-        try:
-            words = shlex.split(line, comments=True)
-        except ValueError:
-            continue
-        assignments += _find_assignments(words)
-
-    assigned = parse_variables(assignments)
-    # Expand the references to other variables of the file.
-    for name, value in assigned.items():
-        assigned[name] = re.sub(r"\$\{?(\w+)\}?", lambda match: assigned.get(match[1], match[0]), value)
-    return assigned
-
-
-def _find_assignments(words: Iterable[str]) -> list[str]:
-    return [word for word in words if re.match(r"[A-Za-z_]\w*=", word)]

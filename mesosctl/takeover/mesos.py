@@ -105,8 +105,8 @@ def draft_agents(by_host: Flags, draft: Draft) -> None:
     common_flags = draft.choose_common_settings(usable_flags, "mesos-agent")
     # Drop the flag `master`, because mesosctl derives it from the hosts' roles.
     common_flags.pop("master", None)
-    containerizers = [word.strip() for word in common_flags.pop("containerizers").split(",")]
-    draft.set(("mesos", "agent", "containerizers"), tuple(containerizers))
+    if containerizers := common_flags.pop("containerizers", ""):
+        draft.set(("mesos", "agent", "containerizers"), tuple(word.strip() for word in containerizers.split(",")))
     _draft_flags(common_flags, OWNED_AGENT, ("mesos", "agent", "flags"), draft)
 
 
@@ -171,7 +171,7 @@ def _draft_zk_path(
 def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
     """Return the flags of each host that an inventory can contain, completed with `DEFAULTS`.
 
-    Unknown flags and `HOST_SPECIFIC_FLAGS` are dropped silently. A flag that holds a secret is dropped with a remark.
+    `HOST_SPECIFIC_FLAGS` are dropped silently. A flag that is unknown or holds a secret is dropped with a remark.
     """
     known_flags = load_mesos_flags(program.removeprefix("mesos-"))
     chosen: dict[str, dict[str, str]] = {}
@@ -181,7 +181,13 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
             # Older releases of Mesos have "slave" instead of "agent" in the names of flags.
             flag = name if name in known_flags or name.startswith("LIBPROCESS_") else name.replace("slave", "agent")
             is_known = flag in known_flags or flag.startswith("LIBPROCESS_")
-            if flag in HOST_SPECIFIC_FLAGS or not is_known:
+            if flag in HOST_SPECIFIC_FLAGS:
+                continue
+            if not value:  # its value is not known, so Mesos' default would be wrong too
+                chosen[host].pop(flag, None)
+                continue
+            if not is_known:
+                draft.remark(host, f"{program} has no flag {name}, so it is left out")
                 continue
 
             # A password in the address of ZooKeeper is handled by `_draft_zk_path`.
@@ -199,7 +205,7 @@ def _draft_flags(
 
     mesosctl sets some flags itself. `managed_flags` maps each such flag to the setting that determines its value. If
     that setting is an inventory key below `mesos`, such as `mesos.master.port`, the flag's value is written to that
-    key. Any other managed flag is dropped. The flags that mesosctl does not manage go into the mapping at `flags_path`.
+    key. Any other managed flag gets a remark. The remaining flags go into the mapping at `flags_path`.
     """
     for name, value in common_flags.items():
         setting = managed_flags.get(name, "")
@@ -207,6 +213,8 @@ def _draft_flags(
             draft.set(tuple(setting.split(".")), to_int_if_numeric(value))
         elif not setting:
             draft.set((*flags_path, name), to_int_if_numeric(value))
+        else:
+            draft.remark("", f"the flag {name} is left out, because mesosctl derives it from {setting}")
 
 
 def _parse_pairs(text: str, kind: str, host: str, draft: Draft) -> dict[str, Any]:

@@ -8,23 +8,27 @@ The inventory has one proxy for all tools and hosts, so the most common proxy is
 remark.
 """
 
-import ipaddress
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from itertools import product
-from typing import Any, NamedTuple
+from typing import NamedTuple
+from urllib.parse import unquote
 
 from mesosctl.model import NoProxy, ProxyTools
+from mesosctl.settings.proxy_syntax import parse_no_proxy_entry
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.survey import Survey
 from mesosctl.tasks.proxy.configuration import TOOLS
+from mesosctl.tasks.proxy.overrides.edits import find_line
 from mesosctl.tasks.proxy.tools import sudo
 from mesosctl.tasks.proxy.tools.settings import (
     BYPASS_LIST,
     Setting,
 )
+
+_SCHEMES = ("http", "https", "ftp")
 
 
 class FoundSetting(NamedTuple):
@@ -33,15 +37,15 @@ class FoundSetting(NamedTuple):
     tool: str
     """The `switch` of the tool that the file belongs to."""
     kind: str
-    """The scheme that the proxy is for (`http`, `https` or `ftp`), or `no` for a `no_proxy` list."""
+    """The scheme that the proxy is for (`http`, `https` or `ftp`), `no` for a `no_proxy` list, or `username`."""
     value: str
 
 
 def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `proxy` in the draft, if any host uses a proxy."""
-    by_host = {host: list(_find_settings(survey)) for host, survey in surveys.items()}
+    by_host = {host: list(_find_settings(host, survey, draft)) for host, survey in surveys.items()}
     all_settings = [setting for settings in by_host.values() for setting in settings]
-    addresses = [setting for setting in all_settings if setting.kind != "no"]
+    addresses = [setting for setting in all_settings if setting.kind in _SCHEMES]
     if not addresses:
         return
 
@@ -49,7 +53,7 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     for kind, address in chosen.items():
         draft.values.setdefault("proxy", {})[kind] = _remove_credentials(address)
     _set_credentials(chosen, by_host, draft)
-    _set_no_proxy([setting.value for setting in all_settings if setting.kind == "no"], draft)
+    _set_no_proxy([setting.value for setting in all_settings if setting.kind == BYPASS_LIST], draft)
 
     tools_in_use = {setting.tool for setting in addresses}
     sudo_keeps_proxy = any(survey.sudo_keeps_proxy for survey in surveys.values())
@@ -81,7 +85,7 @@ def _set_switches(tools_in_use: set[str], draft: Draft, *, sudo_keeps_proxy: boo
 def _choose_most_common(addresses: Sequence[FoundSetting]) -> dict[str, str]:
     """Return the proxy that most files have, by scheme."""
     chosen = {}
-    for kind in ("http", "https", "ftp"):
+    for kind in _SCHEMES:
         if values := [setting.value for setting in addresses if setting.kind == kind]:
             chosen[kind] = Counter(values).most_common(1)[0][0]
     return chosen
@@ -89,7 +93,7 @@ def _choose_most_common(addresses: Sequence[FoundSetting]) -> dict[str, str]:
 
 def _remark_other_proxies(host: str, settings: Sequence[FoundSetting], chosen: Mapping[str, str], draft: Draft) -> None:
     for tool, kind, value in settings:
-        if kind in chosen and value not in (chosen[kind], _remove_credentials(chosen[kind])):
+        if kind in chosen and _remove_credentials(value) != _remove_credentials(chosen[kind]):
             proxy = _remove_credentials(value)
             draft.remark(host, f"{tool} uses the proxy {proxy}, the inventory has one for all tools and hosts")
 
@@ -104,29 +108,36 @@ def _remark_unset_tools(host: str, settings: Sequence[FoundSetting], tools_in_us
         draft.remark(host, f"no proxy is set there for {names}: bootstrap will set it, as on other hosts")
 
 
-def _find_settings(survey: Survey) -> Iterator[FoundSetting]:
-    """Yield the proxy settings in all files that were fetched from a host."""
+def _find_settings(host: str, survey: Survey, draft: Draft) -> Iterator[FoundSetting]:
+    """Yield the proxy settings in all files that were fetched from a host. Add a remark for each that is left out."""
     parsers = [(tool.switch, files) for tool in TOOLS for files in tool.files]
     for (path, text), (switch, files) in product(survey.files.items(), parsers):
         if not any(fnmatchcase(path, pattern) for pattern in files.paths_of_root):
             continue
-        for setting in _drop_overwritten(filter(_is_literal, files.parse(text)), text):
+
+        for setting in _drop_overwritten(files.parse(text), text):
             kind = "http" if setting.subject == "any" else setting.subject
-            if kind == BYPASS_LIST:
-                yield FoundSetting(switch, kind, setting.value)
-            elif kind in ("http", "https", "ftp"):
-                yield FoundSetting(switch, kind, _normalize_address(setting.value))
+            if kind == "password":
+                continue
+            if _is_computed(setting):
+                place = f"{path}:{find_line(text, setting.key_span[0])}"
+                key = text[slice(*setting.key_span)]
+                draft.remark(host, f"{place}: {key} is left out, because a program or a condition decides its value")
+            elif setting.value.lower() not in ("", "direct", "false", "_none_"):
+                yield FoundSetting(
+                    switch, kind, _normalize_address(setting.value) if kind in _SCHEMES else setting.value
+                )
 
 
 def _drop_overwritten(settings: Iterable[Setting], text: str) -> Iterable[Setting]:
-    """Keep only the last assignment to each key in a file's text."""
-    return {(setting.subject, text[slice(*setting.key_span)]): setting for setting in settings}.values()
+    """Keep only the last assignment to each key in a file's text, and any known one before a computed one."""
+    by_key = {(setting.subject, text[slice(*setting.key_span)], _is_computed(setting)): setting for setting in settings}
+    return by_key.values()
 
 
-def _is_literal(setting: Setting) -> bool:
-    """Return whether a value can go into the inventory: it is not computed, and does not turn the proxy off."""
-    is_computed = setting.is_program or re.search(r"[$`]", re.sub(r":[^/].*@", "", setting.value))  # without a password
-    return not is_computed and setting.value.lower() not in ("", "direct", "false", "_none_")
+def _is_computed(setting: Setting) -> bool:
+    without_password = re.sub(r":[^/].*@", "", setting.value)
+    return setting.is_program or bool(re.search(r"[$`]", without_password))
 
 
 def _normalize_address(text: str) -> str:
@@ -140,24 +151,29 @@ def _remove_credentials(address: str) -> str:
 
 
 def _set_credentials(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
-    """Set `proxy.username` from the first chosen proxy address that includes a user name.
+    """Set `proxy.username` from the address of a chosen proxy, or from a tool's separate setting.
 
     A password is not written into the inventory. `proxy.password` refers to an environment variable instead.
     """
-    for address in chosen.values():
-        match = re.search(r"://([^:@/]*)(:.*)?@", address)
-        if not match:
-            continue
-
-        username, has_password = match[1], bool(match[2])
-        draft.values["proxy"]["username"] = username
-        if has_password:
-            host = next(
-                host for host, settings in by_host.items() if any(setting.value == address for setting in settings)
-            )
-            what = f"the password of {username} at the proxy, as on {host}"
-            draft.values["proxy"]["password"] = draft.refer_to_secret("PROXY_PASSWORD", what)
+    servers = set(map(_remove_credentials, chosen.values()))
+    logins = []
+    for host, settings in by_host.items():
+        for _, kind, value in settings:
+            if _remove_credentials(value) in servers and (match := re.search(r"://([^:/]*)(:.*)?@", value)):
+                logins.append((host, unquote(match[1]), bool(match[2])))
+            elif kind == "username":
+                logins.append((host, value, True))
+    if not logins:
         return
+
+    host, username, has_password = logins[0]
+    draft.values["proxy"]["username"] = username
+    if has_password:
+        what = f"the password of {username} at the proxy, as on {host}"
+        draft.values["proxy"]["password"] = draft.refer_to_secret("PROXY_PASSWORD", what)
+    for other_host, other_name, _ in logins:
+        if other_name != username:
+            draft.remark(other_host, f"a tool logs in to the proxy as {other_name}, the inventory has one user for all")
 
 
 def _set_no_proxy(lists: list[str], draft: Draft) -> None:
@@ -166,24 +182,19 @@ def _set_no_proxy(lists: list[str], draft: Draft) -> None:
     The cluster's own hosts are left out, because mesosctl always exempts them from the proxy. `NoProxy()` has the
     default entries, such as localhost.
     """
-    words = dict.fromkeys(word for text in lists for word in text.replace(",", " ").split())
-    hosts: list[str] = list(NoProxy().hosts)
-    by_kind: dict[str, Any] = {"domains": [], "cidrs": []}
+    words = dict.fromkeys(word for text in lists for word in re.findall(r"[^\s,;|]+", text))
+    by_key: dict[str, list[str]] = {"domains": [], "cidrs": [], "hosts": list(NoProxy().hosts)}
     cluster_hosts = {name for host, keys in draft.hosts.items() for name in (host, keys.get("address"))}
 
     for word in words:
-        if "/" in word:
-            try:
-                by_kind["cidrs"].append(str(ipaddress.ip_network(word, strict=False)))
-            except ValueError:
-                draft.remark("", f"no_proxy has {word}, which is not a network")
-        elif word.startswith((".", "*.")):
-            by_kind["domains"].append(word.lstrip("*."))
-        elif word not in cluster_hosts and word not in hosts:
-            hosts.append(word)
+        if word in cluster_hosts:
+            continue
+        if entry := parse_no_proxy_entry(word):
+            key, value = entry
+            by_key[key].append(value)
+        else:
+            draft.remark("", f"no_proxy has {word}, which is not a name, a domain, an address or a network")
 
-    no_proxy = {name: tuple(dict.fromkeys(values)) for name, values in by_kind.items() if values}
-    if tuple(hosts) != NoProxy().hosts:
-        no_proxy["hosts"] = tuple(hosts)
-    if no_proxy:
-        draft.values["proxy"]["no_proxy"] = no_proxy
+    for key, values in by_key.items():
+        if values:
+            draft.set(("proxy", "no_proxy", key), tuple(dict.fromkeys(values)))

@@ -18,7 +18,7 @@ from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.docker import containers, restart
 from mesosctl.tasks.proxy import docker_nodes, go_proxy
-from mesosctl.tasks.proxy.overrides import former_files, shell_syntax, syntax
+from mesosctl.tasks.proxy.overrides import former_files, shell_values, syntax
 from mesosctl.tasks.proxy.tools.settings import (
     Setting,
 )
@@ -189,7 +189,7 @@ def _find_excuse(cluster: Cluster, target: str) -> str:
 
 def _parse_environment(text: str) -> list[Setting]:
     """Return the settings in a file of variables, which either an init script or systemd reads."""
-    return list(shell_syntax.find_in_shell(text)) or list(syntax.find_in_docker_environment(text))
+    return list(shell_values.find_proxy_values(text)) or list(syntax.find_in_docker_environment(text))
 
 
 # The part of `proxy show` that asks the running daemon for its settings. It uses functions of the surrounding script:

@@ -10,7 +10,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url, runtime_programs
-from mesosctl.tasks.proxy.overrides import former_files, shell_syntax, syntax
+from mesosctl.tasks.proxy.overrides import former_files, shell_values, syntax
 from mesosctl.tasks.proxy.tools.tool import (
     ConfigFiles,
     ProbePhase,
@@ -111,7 +111,7 @@ TOOL = ProxyTool(
         ),
     ),
     files=(
-        ConfigFiles(paths=("/etc/profile.d/*.sh",), parse=shell_syntax.find_in_shell),
+        ConfigFiles(paths=("/etc/profile.d/*.sh",), parse=shell_values.find_proxy_values),
         ConfigFiles(paths=("/etc/environment",), parse=syntax.find_in_environment),
     ),
 )

@@ -102,6 +102,79 @@ def test_the_inventory_of_a_cluster_set_up_by_hand(kind: str, tmp_path: Path) ->
     assert not read_bytes(text.encode(), tmp_path / "inventory.yaml", require_secrets=False).errors
 
 
+def take_over_files(tmp_path: Path, **texts: str) -> tuple[dict, str]:
+    """Return the inventory and the remarks for a host on which Mesos is stopped."""
+    paths = {name: f"/usr/local/etc/mesos/mesos-{name}-env.sh" for name in ("master", "agent")}
+    paths |= {"profile": "/etc/profile.d/proxy.sh", "dnf": "/etc/dnf/dnf.conf"}
+    files = {paths[name]: text for name, text in ({"master": "", "agent": ""} | texts).items()}
+    host = cluster.SurveyedHost(parse_given_hosts(["192.0.2.11"])[0], False, survey.Survey(hostname="h1", files=files))
+    draft, others = cluster.draft_inventory([host], None)
+    text = inventory.format_draft(draft, others, tmp_path / "inventory.yaml")
+    return yaml.safe_load(text), "\n".join(draft.remark_lines)
+
+
+def test_the_proxy_in_effect_is_taken_over(tmp_path: Path) -> None:
+    profile = (
+        "export http_proxy=http://CORP%5Cbob:s3cret@proxy.test:3130/\nexport https_proxy=$http_proxy\n"
+        "export no_proxy=$no_proxy,nexus,registry.corp.test:5000,a^b\n[ -e /ftp ] && export ftp_proxy=http://ftp.test:1"
+    )
+    document, remarks = take_over_files(tmp_path, profile=profile)
+
+    proxy = document["proxy"]
+    assert proxy["http"] == proxy["https"] == "http://proxy.test:3130/"
+    assert (proxy["username"], "ftp" in proxy) == ("CORP\\bob", False)
+    assert proxy["no_proxy"] == {"hosts": ["localhost", "127.0.0.1", "nexus"], "domains": ["registry.corp.test:5000"]}
+    assert "/etc/profile.d/proxy.sh:4: ftp_proxy is left out" in remarks
+    assert "no_proxy has a^b" in remarks
+
+
+def test_a_separate_user_name_is_taken_over(tmp_path: Path) -> None:
+    dnf = "[main]\nproxy=http://proxy.test:1\nproxy_username=bob\nproxy_password=s3cret\n"
+    proxy = take_over_files(tmp_path, dnf=dnf)[0]["proxy"]
+    assert (proxy["username"], proxy["password"]) == ("bob", "env:PROXY_PASSWORD")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "BASE=/srv\nexport MESOS_work_dir=${BASE}/a",
+        "MESOS_work_dir=/srv; MESOS_work_dir=\"$MESOS_work_dir\"/'a' # why\nexport MESOS_work_dir",
+        "export MESOS_work_dir=/srv\nMESOS_work_dir+=/\\a",
+    ],
+)
+def test_a_value_that_the_file_shows_is_taken_over(tmp_path: Path, text: str) -> None:
+    document, remarks = take_over_files(tmp_path, agent=text)
+    assert (document["mesos"]["agent"]["work_dir"], remarks) == ("/srv/a", "")
+
+
+@pytest.mark.parametrize(
+    ("text", "remark"),
+    [
+        ("export MESOS_work_dir=/home/$USER/s3cret", "agent-env.sh:1: MESOS_work_dir is left out"),
+        ("export MESOS_work_dir=~/s3cret", "agent-env.sh:1: MESOS_work_dir is left out"),
+        ("export MESOS_work_dir=/s3cret\nunset MESOS_work_dir", "agent-env.sh:2: MESOS_work_dir is left out"),
+        ("if [ -d /a ]; then\nexport MESOS_work_dir=/s3cret\nfi", "agent-env.sh:2: MESOS_work_dir is left out"),
+        ('export MESOS_attributes="rack:$(cat /s3cret)"', "agent-env.sh:1: MESOS_attributes is left out"),
+        ("export MESOS_containerizers=`cat /s3cret`", "agent-env.sh:1: MESOS_containerizers is left out"),
+        ("# why\nexport HADOOP_HOME=/s3cret", "agent-env.sh:2: HADOOP_HOME is left out"),
+        ("export LD_LIBRARY_PATH=$LD_LIBRARY_PATH:/s3cret", "agent-env.sh:1: LD_LIBRARY_PATH is left out"),
+        (". /s3cret\nulimit -n 9", "agent-env.sh:1,2: commands are left out"),
+        ("export MESOS_wrok_dir=/s3cret", "mesos-agent has no flag wrok_dir"),
+    ],
+)
+def test_any_other_line_is_named(tmp_path: Path, text: str, remark: str) -> None:
+    document, remarks = take_over_files(tmp_path, agent=text)
+    assert remark in remarks
+    assert "s3cret" not in f"{document} {remarks}"
+    assert "MESOS_work_dir" not in text or "work_dir" not in document["mesos"].get("agent", {})
+
+
+def test_a_second_log_directory_is_named(tmp_path: Path) -> None:
+    document, remarks = take_over_files(tmp_path, master="export MESOS_log_dir=/m", agent="export MESOS_log_dir=/a")
+    assert document["mesos"]["log_dir"] == "/m"
+    assert "so /a for others is left out" in remarks
+
+
 def test_a_cluster_of_mesosctl_is_refused_until_it_is_reset(tmp_path: Path) -> None:
     for folder, manifest in (("installed", "enabled mesos-agent\n"), ("reset", "created /etc/wgetrc\n")):
         state = tmp_path / folder / "h2/var/lib/mesosctl"

@@ -5,6 +5,7 @@ Assignments in functions, aliases, subshells and here-documents do not count, no
 
 import re
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from mesosctl.tasks.proxy.overrides.syntax import VARIABLE
 from mesosctl.tasks.proxy.tools.settings import (
@@ -22,10 +23,24 @@ _TOKEN = re.compile(
     """,
     re.VERBOSE | re.DOTALL | re.MULTILINE,
 )
-_NAME = r"\w+|\w*\{[\w,]+\}\w*"
-_ASSIGNMENT = re.compile(rf"({_NAME})=(.*)", re.DOTALL)
+NAME = r"\w+|\w*\{[\w,]+\}\w*"
+_ASSIGNMENT = re.compile(rf"({NAME})=(.*)", re.DOTALL)
 _KEYWORDS = ("if", "then", "elif", "else", "do", "while", "until", "!")
 _DECLARATIONS = ("export", "declare", "typeset", "readonly")
+_DEPTH_CHANGES = {"if": 1, "case": 1, "for": 1, "while": 1, "until": 1, "fi": -1, "esac": -1, "done": -1}
+
+
+class Command(NamedTuple):
+    """A simple command."""
+
+    words: list[re.Match[str]]
+    is_conditional: bool
+    """Whether it is inside an `if`, a `case`, a loop or braces, or follows `&&` or `||`."""
+
+    @property
+    def only_assigns(self) -> bool:
+        """Whether it sets variables that outlast it, and does nothing else."""
+        return self.words[0][0] in _DECLARATIONS or all(re.match(rf"(?:{NAME})\+?=", word[0]) for word in self.words)
 
 
 def find_in_shell(text: str, remedy: Remedy = Remedy.RENAME) -> Iterator[Setting]:
@@ -33,7 +48,7 @@ def find_in_shell(text: str, remedy: Remedy = Remedy.RENAME) -> Iterator[Setting
     variables: dict[str, str] = {}
     for match in _list_assignments(text):
         value = _expand_word(match[2], variables)
-        names = _expand_braces(match[1])
+        names = expand_braces(match[1])
         if not all(re.fullmatch(VARIABLE, name) for name in names):
             variables[match[1]] = value
         elif not re.search(rf"\$\{{?(?:{VARIABLE})\b", value):
@@ -58,33 +73,35 @@ def list_exported_variables(text: str) -> list[str]:
     """Return `NAME=VALUE` for each variable that a file sets and exports, expanded as far as the file shows."""
     variables: dict[str, str] = {}
     for match in _list_assignments(text):
-        variables |= dict.fromkeys(_expand_braces(match[1]), _expand_word(match[2], variables))
+        variables |= dict.fromkeys(expand_braces(match[1]), _expand_word(match[2], variables))
 
     exported: set[str] = set()
-    for command, *arguments in _list_commands(text):
+    for (command, *arguments), _ in list_commands(text):
         if command[0] in _DECLARATIONS:
-            names = (re.match(rf"(?:{_NAME})(?==|$)", argument[0]) for argument in arguments)
-            exported.update(*(_expand_braces(name[0]) for name in names if name))
+            names = (re.match(rf"(?:{NAME})(?==|$)", argument[0]) for argument in arguments)
+            exported.update(*(expand_braces(name[0]) for name in names if name))
     return [f"{name}={value}" for name, value in variables.items() if name in exported]
 
 
 def _list_assignments(text: str) -> Iterator[re.Match[str]]:
     """Yield the name and the value of each assignment that outlasts its command."""
-    for words in _list_commands(text):
-        assignments = [_ASSIGNMENT.fullmatch(text, *word.span()) for word in words]
-        if words[0][0] in _DECLARATIONS or all(assignments):
-            yield from filter(None, assignments)
+    for command in list_commands(text):
+        if command.only_assigns:
+            yield from filter(None, (_ASSIGNMENT.fullmatch(text, *word.span()) for word in command.words))
 
 
-def _list_commands(text: str) -> Iterator[list[re.Match[str]]]:
-    """Yield the words of each simple command outside functions and subshells."""
+def list_commands(text: str) -> Iterator[Command]:
+    """Yield each simple command outside functions and subshells."""
     words: list[re.Match[str]] = []
     open_braces: list[bool] = []  # whether each is a function's
-    subshells = 0
-    begins_function = False
+    subshells = depth = 0
+    begins_function = is_chained = False
 
     for token in _TOKEN.finditer(f"{text}\n"):
         word, operator = token["word"], token["operator"]
+        if word and not words:
+            depth += _DEPTH_CHANGES.get(word, 0)
+
         if word == "{" and (not words or words[0][0] == "function"):
             open_braces.append(begins_function or bool(words))
             words, begins_function = [], False
@@ -96,7 +113,8 @@ def _list_commands(text: str) -> Iterator[list[re.Match[str]]]:
             if words:
                 begins_function = len(operator) > 1 or words[0][0] == "function"
                 if not (subshells or any(open_braces)):
-                    yield words
+                    yield Command(words, is_conditional=bool(depth > 0 or is_chained or open_braces))
+            is_chained = operator in "&|" or (is_chained and not words and operator == "\n")
             # A pattern of `case` has only the closing parenthesis.
             subshells = max(0, subshells + operator.count("(") - operator.count(")"))
             words = []
@@ -108,7 +126,7 @@ def _expand_word(word: str, variables: dict[str, str]) -> str:
     return re.sub(r"""["'\\]""", "", expanded)
 
 
-def _expand_braces(name: str) -> list[str]:
+def expand_braces(name: str) -> list[str]:
     """Return the names that bash makes of one such as `{http,https}_proxy`."""
     if "{" not in name:
         return [name]

@@ -44,7 +44,7 @@ class Setting:
     overrides: bool = True
     """Whether the setting wins over mesosctl's, and so needs its `remedy`."""
     is_program: bool = False
-    """Whether the value is a program that chooses or reaches the proxy."""
+    """Whether the value is a program that chooses or reaches the proxy, or is decided by one."""
 
 
 def make_setting(match: re.Match[str], subject: str, remedy: Remedy, *, overrides: bool = True) -> Setting:

@@ -41,8 +41,7 @@ proxy:
   username: ann
   password: env:PROXY_PASSWORD
   no_proxy:
-    hosts: [localhost, 127.0.0.1, registry.example.com]
-    domains: [example.com]
+    domains: [example.com, registry.example.com]
     cidrs: ["192.0.2.0/24"]
   tools:
     wget: false
@@ -100,6 +99,7 @@ marathon:
     enable_features: []
 
 # What the hosts have, and this inventory does not say:
+# - m1: /etc/default/mesos:2: ULIMIT is left out, because it is not a flag of mesos-master
 # - m1: packages uses the proxy http://proxy.example.com:3128/, the inventory has one for all tools and
 #   hosts
 # - a1.example.com: no proxy is set there for packages, profile: bootstrap will set it, as on other
