@@ -2,7 +2,7 @@
 # Sends the files whose proxy settings may win over mesosctl's; read by proxy_overrides.py. See host.sh for tell.
 #
 # The head sets override_tools (the switches that are on), override_users (whose homes are searched), override_paths
-# (lines of SWITCH KIND PATH), and override_root, which is put before all paths. All files together cost two processes.
+# (lines of SWITCH KIND PATH), and override_root, which is put before all paths. No process is started for a single file.
 
 # add_candidate KIND PATH: lists a file, or fails if there is none. A link to a listed file gets that file's path.
 add_candidate() {
@@ -79,16 +79,32 @@ add_apt_folder() {
 	done
 }
 
+# Prints the profiles that bash reads after mesosctl's. It sorts them by the host's locale, or else by the SSH client's.
+list_profiles_after_ours() {
+	for _file in "$_etc"/profile.d/*.sh proxy.sh; do echo "${_file##*/}"; done | (
+		unset LC_ALL
+		set -a
+		LANG=en_US.UTF-8
+		# shellcheck source=/dev/null
+		for _file in "$_etc/default/locale" "$_etc/locale.conf"; do [ ! -r "$_file" ] || . "$_file"; done >/dev/null </dev/null
+		exec sort -u
+	) 2>/dev/null | sed -n '/^proxy\.sh$/,${//!p;}'
+}
+
+# is_late_profile PATH: whether bash, or a shell that ignores the locale, reads a file of profile.d after mesosctl's.
+is_late_profile() {
+	case $_late_profiles in *"$nl${1##*/}$nl"*) ;; *) [ "${1##*/}" \> proxy.sh ] ;; esac
+}
+
 add_variable_files() {
 	add_candidate environment "$_etc/environment"
 	for _file in npmrc pip.conf; do add_candidate other "$_etc/$_file"; done
 	for _file in "$_etc"/systemd/system.conf "$_etc"/systemd/system.conf.d/*.conf; do add_candidate systemd "$_file"; done
 	for _file in bash.bashrc bashrc; do add_with_includes shell-rc "$_etc/$_file"; done
 	add_with_includes shell-login "$_etc/profile"
+	_late_profiles=$nl$(list_profiles_after_ours)$nl
 	for _file in "$_etc"/profile.d/*.sh "$_etc"/profile.d/sh.local; do
-		# Most locales sort capital letters among the others.
-		case ${_file##*/} in [Q-Z]*) ;; *) [ "${_file##*/}" \> proxy.sh ] || continue ;; esac
-		add_with_includes shell-login "$_file"
+		if is_late_profile "$_file"; then add_with_includes shell-login "$_file"; fi
 	done
 }
 
@@ -115,11 +131,8 @@ send_former_file() {
 add_early_profiles() {
 	for _file in "$_etc"/profile.d/*.sh; do
 		[ -f "$_file" ] || continue
-		case ${_file##*/} in
-		proxy.sh) is_sites_file "$_file" || continue ;;
-		[Q-Z]*) continue ;;
-		esac
-		[ "${_file##*/}" \> proxy.sh ] || add_candidate shell-early "$_file"
+		[ "${_file##*/}" != proxy.sh ] || is_sites_file "$_file" || continue
+		is_late_profile "$_file" || add_candidate shell-early "$_file"
 	done
 }
 

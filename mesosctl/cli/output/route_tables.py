@@ -79,6 +79,8 @@ def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
         yield click.style(f"  ! {tool} uses {via} instead of the inventory's proxy", fg="red")
     if any(route.wrong and not route.other_proxy for route in routes):
         yield click.style("  ! not as declared", fg="red")
+    if tools := dict.fromkeys(route.tool for route in routes if route.is_outside_login):
+        yield f"  {', '.join(tools)}: some routes are shown as under cron or systemd; in login shells they differ"
     if any(route.way is Way.UNKNOWN for route in routes):
         yield "  ? unknown: the Docker daemon is not running, or the host cannot isolate a tool from the network"
 

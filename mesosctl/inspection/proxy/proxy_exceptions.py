@@ -59,7 +59,7 @@ def _find_incomplete_list(cluster: Cluster, file: CandidateFile) -> Iterator[Pro
         if bypass_lists.extend_list(cluster, file, setting.value) == setting.value:
             obstacle = "the line would be too long for PAM"
         fix = f"mesosctl cannot add them, because {obstacle}" if obstacle else "`mesosctl proxy set` adds them"
-        shown = ", ".join(missing[:4]) + (f" and {len(missing) - 4} more" if missing[4:] else "")
+        shown = bypass_lists.format_some(missing)
         message = f"{_locate(file, setting)} overrides no_proxy for {kind.readers}, and lacks {shown}"
         yield ProxyOverride(tool=kind.tool, path=file.path, message=message, fix=fix)
         return

@@ -1,7 +1,8 @@
 """Reports the settings on a host that take precedence over mesosctl's proxy settings, and differ from them.
 
 Variables can be set in too many files to read them all, so the environments that a login shell, an SSH command and a
-systemd unit really get are examined too. Credentials are compared, but never shown.
+systemd unit really get are examined too. Credentials are compared, but never shown. `proxy_detours` finds the
+overrides of the other tools by their effect.
 """
 
 import base64
@@ -9,7 +10,6 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
 from functools import partial
-from xml.etree import ElementTree
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
@@ -22,10 +22,9 @@ from mesosctl.model import Cluster, Host, Proxy
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common.proxy_url import extract_server
 from mesosctl.tasks.proxy import agent, shells
-from mesosctl.tasks.proxy.overrides import edits
+from mesosctl.tasks.proxy.overrides import bypass_lists, edits
 from mesosctl.tasks.proxy.overrides.kinds import KINDS, SEARCHED_PATHS
-from mesosctl.tasks.proxy.tools import maven_settings
-from mesosctl.tasks.proxy.tools.settings import extract_scheme
+from mesosctl.tasks.proxy.tools.settings import BYPASS_LIST, extract_scheme
 
 ENVIRONMENT_LABELS = {"login": "login shells", "user": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
 """The words that messages use for each kind of environment. `login` is root's, and `user` is anybody else's."""
@@ -82,9 +81,9 @@ def build_program(
     owners = f"{users} {host.ssh.user}" if with_ssh_user and host.ssh.user not in cluster.proxy.users else users
     variables = override_facts.variables(cluster, host) | {"override_root": root, "override_users": owners, "nl": "\n"}
     text = render_script("facts/proxy_overrides.sh", variables | {"override_paths": SEARCHED_PATHS})
-    text += render_script("inspection/proxy/proxy_overrides.sh", {})
 
     if with_environments and cluster.proxy.tools.profile:
+        text += render_script("inspection/proxy/proxy_env.sh", {})
         text += agent.read_shell_functions()
         text += render_script("inspection/proxy/proxy_environments.sh", {"users": users, "profile": shells.PROFILE})
     return text
@@ -93,11 +92,12 @@ def build_program(
 def parse_findings(cluster: Cluster, host: Host, answer: PrintedValues) -> list[Finding]:
     """Return the overrides in the output of `build_program`, at most one for each file."""
     files = override_facts.read(answer).files
-    in_files = [*find_in_files(cluster, host, files), *_find_in_maven(answer)]
+    in_files = list(find_in_files(cluster, host, files))
 
     reported_paths = {finding.override.path for finding in in_files}
     variable_files = [file for file in files if KINDS[file.kinds[0]].switch == "profile"]
     values = [found.setting.value for file in variable_files for found in edits.find_overrides(cluster, host, file)]
+    values += [setting.value for file in variable_files for setting in bypass_lists.find_lists(file)]
     in_environments = _find_in_environments(cluster.proxy, answer, explained_values=values)
     return [*in_files, *(finding for finding in in_environments if finding.override.path not in reported_paths)]
 
@@ -126,48 +126,55 @@ def find_in_files(cluster: Cluster, host: Host, files: Iterable[CandidateFile]) 
         yield Finding(ProxyOverride(tool=kind.tool, path=file.path, message=message, fix=fix), fixer)
 
 
-def _find_in_maven(answer: PrintedValues) -> Iterator[Finding]:
-    """Yield each settings.xml that lists another proxy before mesosctl's. Maven uses the first one for a scheme.
-
-    A file without mesosctl's proxy does not count, because mesosctl will insert that at the top.
-    """
-    for line in answer.all("maven"):
-        content, _, path = line.partition(" ")
-        try:
-            proxies = maven_settings.active_proxies(base64.b64decode(content))
-        except ElementTree.ParseError:
-            continue  # the safety check `maven-settings` reports it
-
-        for first, *others in proxies.values():
-            if any(other.get("id") in maven_settings.OUR_PROXY_IDS for other in others):
-                message = _format_message(path, "Maven", f"{first.get('host', '')}:{first.get('port', '8080')}")
-                fix = "`mesosctl proxy set` puts the inventory's proxy first again"
-                yield Finding(ProxyOverride(tool="maven", path=path, message=message, fix=fix), Fixer.ANY_RUN)
-                break
+def find_unread_profile(answer: PrintedValues) -> Iterator[ProxyOverride]:
+    """Yield a warning if root has a login shell that does not get mesosctl's variables, such as fish."""
+    if shell := answer.first("other_shell"):
+        message = f"`sh -l` was tested, because root's shell {shell} hangs or does not read {shells.PROFILE}"
+        fix = "to get the proxy's variables as root, run `sh -l`"
+        yield ProxyOverride(tool="profile", path=shells.PROFILE, message=message, fix=fix)
 
 
 def _find_in_environments(proxy: Proxy, answer: PrintedValues, explained_values: Sequence[str]) -> list[Finding]:
-    """Return the variables that have another proxy, except for the values that have already been found in files."""
+    """Return the variables that differ from mesosctl's, except for the values that have already been found in files."""
     findings: dict[str, Finding] = {}
     for line in answer.all("environment"):
-        # The path is missing if the host could not find the file that sets the variable.
-        kind, content, path = [*line.split(" ", 2), ""][:3]
+        # The place is missing if the host could not find the file that sets the variable.
+        kind, content, place = [*line.split(" ", 2), ""][:3]
         name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
-        declared = edits.get_declared_value(proxy, extract_scheme(name))
+        if any(edits.is_same_address(value, known) for known in explained_values):
+            continue
 
-        if declared and not any(edits.is_same_address(value, known) for known in (declared, *explained_values)):
-            finding = _make_environment_finding(kind, path, name, _describe_difference(value, declared))
-            findings.setdefault(path or kind, finding)
+        subject = extract_scheme(name)
+        declared = edits.get_declared_value(proxy, subject)
+        if subject == BYPASS_LIST:
+            difference = _describe_missing_entries(name, value, answer.first("written_no_proxy"))
+        else:
+            is_declared = not declared or edits.is_same_address(value, declared)
+            difference = "" if is_declared else _describe_difference(value, declared)
+
+        if difference:
+            finding = _make_environment_finding(kind, place, name, difference)
+            findings.setdefault(finding.override.path or kind, finding)
     return list(findings.values())
 
 
-def _make_environment_finding(kind: str, path: str, variable: str, difference: str) -> Finding:
-    """Return the finding for a variable. `kind` is a key of `ENVIRONMENT_LABELS`, and `path` is "" if it is unknown."""
+def _describe_missing_entries(variable: str, value: str, written: str) -> str:
+    """Describe which entries of mesosctl's list `written` are not in `value`. Return "" if it has them all."""
+    present = bypass_lists.split_entries(value)
+    missing = [entry for entry in bypass_lists.split_entries(written) if entry not in present]
+    return f"a {variable} that lacks {bypass_lists.format_some(missing)}" if missing else ""
+
+
+def _make_environment_finding(kind: str, place: str, variable: str, difference: str) -> Finding:
+    """Return the finding for a variable. `kind` is a key of `ENVIRONMENT_LABELS`, and `place` is PATH:LINES or ""."""
+    path = place.rpartition(":")[0]
     message = _format_message(path or f"the variable {variable}", ENVIRONMENT_LABELS[kind], difference)
-    if kind != "unit":
-        fix = f"remove the proxy settings from {'that file' if path else 'the start-up files of the shell'}"
+    if extract_scheme(variable) == BYPASS_LIST:
+        fix = f"move the entries in {place or 'the start-up files'} to the inventory's no_proxy, and remove them there"
+    elif kind != "unit":
+        fix = f"remove the proxy settings from {place or 'the start-up files of the shell'}"
     elif path:
-        fix = "remove the proxy settings from that file, and run: systemctl daemon-reexec"
+        fix = f"remove the proxy settings from {place}, and run: systemctl daemon-reexec"
     else:
         fix = f"run on the host: systemctl unset-environment {variable}"
 

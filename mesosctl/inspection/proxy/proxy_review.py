@@ -5,7 +5,7 @@ queries the hosts, over the SSH connections in `run`. It stores each field as so
 interrupted command still has something to show.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
@@ -14,6 +14,7 @@ from mesosctl.errors import UsageError
 from mesosctl.facts import proxy_overrides as override_facts
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial
 from mesosctl.inspection.proxy import (
+    proxy_detours,
     proxy_exceptions,
     proxy_overrides,
     proxy_processes,
@@ -22,6 +23,7 @@ from mesosctl.inspection.proxy import (
     proxy_trial,
 )
 from mesosctl.inspection.proxy.proxy_routes import Route
+from mesosctl.model import Cluster
 
 
 @dataclass
@@ -37,8 +39,17 @@ class Review:
             findings = proxy_overrides.parse_findings(run.cluster, host, answer)
             files = override_facts.read(answer).files
             self.overrides[host.name] = [finding.override for finding in findings]
-            self.warnings[host.name] = list(proxy_exceptions.find_warnings(run.cluster, host, files))
+            self.warnings[host.name] = [
+                *proxy_exceptions.find_warnings(run.cluster, host, files),
+                *proxy_overrides.find_unread_profile(answer),
+            ]
             self.kept_exceptions[host.name] = proxy_exceptions.list_kept_entries(run.cluster, host, files)
+
+    def add_detours(self, cluster: Cluster, name: str, routes: Sequence[Route], explained: Iterable[str] = ()) -> None:
+        """Add a host's wrong routes to its overrides, unless those or the tools in `explained` account for them."""
+        overrides = self.overrides.setdefault(name, [])
+        known_tools = {*explained, *(override.tool for override in overrides)}
+        overrides += proxy_detours.find_detours(cluster, cluster.host(name), routes, known_tools)
 
 
 @dataclass
@@ -52,6 +63,10 @@ class SettingsReview(Review):
         self.agents = proxy_processes.gather(run, with_tasks=with_tasks)
         self.gather_older_settings(run)
         self.settings = proxy_settings.gather(run, self.agents, self.kept_exceptions)
+
+        for name, routes in proxy_detours.gather(run).items():
+            differing = [setting.tool for setting in self.settings.get(name, ()) if not setting.as_declared]
+            self.add_detours(run.cluster, name, routes, differing)
 
     @property
     def has_passed(self) -> bool:
@@ -74,8 +89,10 @@ class RoutesReview(Review):
 
     def gather(self, run: Run, urls: Sequence[str]) -> None:
         self.tools_and_routes = proxy_routes.gather(run, urls)
-        self.trials = proxy_trial.gather(run)
+        self.trials = proxy_trial.gather(run, with_git=True)
         self.gather_older_settings(run)
+        for name, routes in self.routes.items():
+            self.add_detours(run.cluster, name, routes)
 
     @property
     def routes(self) -> dict[str, list[Route]]:

@@ -4,13 +4,16 @@ A *probe* is the shell code that tests one program, such as curl or apt. The pro
 The program fails, and its error message shows which server it tried to reach. Any server other than the URL's own host
 must be a proxy. The code calls the tested URL an *address*.
 
+A program that reads the proxy's variables is run twice: with those of root's login shell, and without any, as under
+cron or systemd. It may still get the proxy from a file then, and its route is direct only if both runs are.
+
 The probes are defined by the objects in `TOOLS`.
 """
 
 import ipaddress
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from urllib.parse import urlsplit
 
@@ -72,6 +75,8 @@ class Route:
     """Why the program cannot be configured to take the required way, or "" if it can."""
     other_proxy: bool = False
     """Whether the program should use the inventory's proxy, but uses another one."""
+    is_outside_login: bool = False
+    """Whether the program takes this way only without the variables of a login shell."""
 
     @property
     def wrong(self) -> bool:
@@ -99,15 +104,9 @@ def list_probes() -> list[RouteProbe]:
 
 
 def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], list[Route]]]:
-    """Return, by host name, the programs that are installed there, and each program's route to each URL.
-
-    Each http:// URL is also tried with the scheme git://.
-    """
-    web_urls = [address for address in urls if not address.startswith("git://")]
-    git_urls = [re.sub("^http://", "git://", address) for address in urls if not address.startswith("https://")]
-    git_urls = list(dict.fromkeys(git_urls))
-
-    script = build_routes_script(web_urls, git_urls)
+    """Return, by host name, the programs that are installed there, and each program's route to each URL."""
+    web_urls, git_urls = split_urls(urls)
+    script = build_routes_script(web_urls, git_urls, list_probes())
     answers = ask(run, "proxy test", lambda host: script)
     return {
         host.name: (
@@ -119,9 +118,15 @@ def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], lis
     }
 
 
-def build_routes_script(web_urls: Sequence[str], git_urls: Sequence[str]) -> str:
-    """Return the shell script that runs all probes on a host, with these http(s):// and git:// URLs."""
-    probes = list_probes()
+def split_urls(urls: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the http(s):// URLs and the git:// URLs to test. Each http:// URL is also tried with the scheme git://."""
+    web_urls = [address for address in urls if not address.startswith("git://")]
+    git_urls = [re.sub("^http://", "git://", address) for address in urls if not address.startswith("https://")]
+    return web_urls, list(dict.fromkeys(git_urls))
+
+
+def build_routes_script(web_urls: Sequence[str], git_urls: Sequence[str], probes: Sequence[RouteProbe]) -> str:
+    """Return the shell script that runs these probes on a host, with these http(s):// and git:// URLs."""
     variables = {"addresses": " ".join(web_urls), "git_addresses": " ".join(git_urls)}
     parts = [
         render_script("inspection/proxy/proxy_env.sh", variables),
@@ -139,7 +144,8 @@ def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
     The lines do these things in order:
 
     1. Report each program that is installed.
-    2. For each address, start the probes that test one address at a time (phase EACH_ADDRESS).
+    2. For each address, start the probes that test one address at a time (phase EACH_ADDRESS), first without and
+       then with the variables of a login shell.
     3. Start the probes that test all addresses together (phase ONCE).
     4. Start the probes that only ask a running service, and need no network namespace (phase ASK_SERVICE).
     5. Wait for the probes that run in the background.
@@ -166,13 +172,13 @@ def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
         # these steps are skipped, because the programs might really connect to the address.
         "if unshare -n true 2>/dev/null; then",
         "\t_number=0",
-        "\tfor _address in $addresses; do",
+        "\tfor _start in bare login; do for _address in $addresses; do",
         "\t\t_number=$((_number + 1))",
         f"\t\tfor _tool in {' '.join(commands_without_call)}; do",
         '\t\t\tif has $_tool; then beside try_$_tool "$_address" $_number; fi',
         "\t\tdone",
         *build_calls(ProbePhase.EACH_ADDRESS, "\t\t"),
-        "\tdone",
+        "\tdone; done",
         *build_calls(ProbePhase.ONCE, "\t"),
         "fi",
         *build_calls(ProbePhase.ASK_SERVICE, ""),
@@ -204,43 +210,57 @@ def parse_routes(
     cluster: Cluster, host: Host, answer: PrintedValues, web_urls: Sequence[str], git_urls: Sequence[str]
 ) -> Iterator[Route]:
     """Yield the route of each installed program to each address, from the lines that the script printed on a host."""
-    messages: dict[tuple[str, str], list[str]] = {}
-    # Each of these lines has a probe's name, an address, and one line of the program's output.
-    for line in answer.all("saw"):
-        name, address, text = [*line.split(" ", 2), ""][:3]
-        messages.setdefault((name, address), []).append(text)
+    in_login, outside_login = _group_messages(answer, "saw"), _group_messages(answer, "saw_bare")
 
     installed = _find_installed(answer)
     for probe in list_probes():
         if probe.name not in installed:
             continue
         for address in git_urls if probe.uses_git_protocol else web_urls:
+            # The probe `git://` also runs git, so the script reports its messages under the name `git`.
+            key = probe.name.removesuffix("://"), address
             if probe.find_proxy:  # This program is not run. Its proxy follows from its settings.
                 way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
-                # The probe `git://` also runs git, so the script reports its messages under the name `git`.
-                way, via = infer_way(address, messages.get((probe.name.removesuffix("://"), address), []))
+                way, via = infer_way(address, in_login.get(key, []))
+            route = _judge_route(cluster, host, probe, Route(tool=probe.name, address=address, way=way, via=via))
 
-            declared = find_declared_way(cluster, host, probe.name, address)
-            should_bypass_proxy = way is Way.PROXY and declared is Way.DIRECT
-            excuse = probe.find_excuse(cluster, urlsplit(address).hostname or "") if should_bypass_proxy else ""
-            if excuse and not cluster.proxy.configured:
-                excuse = "the host has a proxy setting of its own"
-            other_proxy = way is declared is Way.PROXY and _is_other_proxy(cluster, host, probe, via)
-            yield Route(
-                tool=probe.name,
-                address=address,
-                way=way,
-                via=via,
-                declared=declared,
-                excuse=excuse,
-                other_proxy=other_proxy,
-            )
+            # Without the variables, a program that has no proxy in a file goes direct. That is as intended.
+            way, via = infer_way(address, outside_login.get(key, []))
+            if way is Way.PROXY and not route.wrong and (way, via) != (route.way, route.via):
+                bare = Route(tool=probe.name, address=address, way=way, via=via, is_outside_login=True)
+                route = _judge_route(cluster, host, probe, bare)
+            yield route
+
+
+def _group_messages(answer: PrintedValues, key: str) -> dict[tuple[str, str], list[str]]:
+    """Return the lines of the programs' output, by the probe's name and the address."""
+    messages: dict[tuple[str, str], list[str]] = {}
+    for line in answer.all(key):
+        name, address, text = [*line.split(" ", 2), ""][:3]
+        messages.setdefault((name, address), []).append(text)
+    return messages
+
+
+def _judge_route(cluster: Cluster, host: Host, probe: RouteProbe, route: Route) -> Route:
+    """Return an observed route together with what the inventory declares for it."""
+    declared = find_declared_way(cluster, host, probe.name, route.address)
+    other_proxy = route.way is declared is Way.PROXY and _is_other_proxy(cluster, host, probe, route.via)
+
+    excuse = ""
+    if route.way is Way.PROXY and declared is Way.DIRECT:
+        excuse = probe.find_excuse(cluster, urlsplit(route.address).hostname or "")
+        # mesosctl gives curl only the variables, but the host may have a .curlrc.
+        tool, _ = find_probe(probe.name)
+        has_our_file = tool is not shells.TOOL and tool.is_configured_on(cluster, host)
+        if (excuse and not cluster.proxy.configured) or (route.is_outside_login and not has_our_file):
+            excuse = "the host has a proxy setting of its own"
+    return replace(route, declared=declared, excuse=excuse, other_proxy=other_proxy)
 
 
 def _is_other_proxy(cluster: Cluster, host: Host, probe: RouteProbe, via: str) -> bool:
     """Return whether a program that mesosctl configures has connected to `via`, which is no proxy of the inventory."""
-    tool, _ = _find_probe(probe.name)
+    tool, _ = find_probe(probe.name)
     # For git://, `via` is a command.
     if probe.uses_git_protocol or not tool.is_configured_on(cluster, host):
         return False
@@ -253,7 +273,7 @@ def _is_other_proxy(cluster: Cluster, host: Host, probe: RouteProbe, via: str) -
 
 def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: str) -> Way | None:
     """Return the way that a probe's program should take to an address, or None if either way is acceptable."""
-    tool, probe = _find_probe(probe_name)
+    tool, probe = find_probe(probe_name)
     # A program that mesosctl does not configure may still get the proxy from a login shell's variables.
     inherits_proxy = probe.reads_variables and shells.TOOL.is_configured_on(cluster, host)
     if not (tool.is_configured_on(cluster, host) or inherits_proxy):
@@ -267,7 +287,7 @@ def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: st
     return Way.PROXY if proxy_for_scheme else None
 
 
-def _find_probe(name: str) -> tuple[ProxyTool, RouteProbe]:
+def find_probe(name: str) -> tuple[ProxyTool, RouteProbe]:
     return next((tool, probe) for tool in TOOLS for probe in tool.probes if probe.name == name)
 
 

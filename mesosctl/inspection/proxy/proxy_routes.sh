@@ -15,13 +15,14 @@ beside() {
 	fi
 }
 
-# run COMMAND…: as a login shell would, cut off from the network, both outputs as one.
-run() { timeout 20 unshare -n env -i sh "$_folder/login" "$@" </dev/null 2>&1; }
+# run COMMAND…: cut off from the network, both outputs as one. `_start` is `login` or `bare`; see proxy_env.sh.
+_start=login
+run() { timeout 20 unshare -n env -i sh "$_folder/$_start" "$@" </dev/null 2>&1; }
 
 # saw TOOL ADDRESS: prints the lines of standard input that name a host, as that tool's answer.
 saw() {
 	grep -a -e connect -e Connect -e esolv -e run_command -e 'look up' -e ' trying ' | head -n 20 | while read -r _line; do
-		tell saw "$1 $2 $_line"
+		if [ $_start = login ]; then tell saw "$1 $2 $_line"; else tell saw_bare "$1 $2 $_line"; fi
 	done
 }
 

@@ -15,6 +15,7 @@ from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import render_script
 from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection.proxy.proxy_present import parse_proxy_settings
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host
 from mesosctl.tasks.common import no_proxy, proxy_url
@@ -133,11 +134,17 @@ def _compare_settings(
 
         waits = False
         comparable = _drop_kept_entries(key, value, expected, kept)
-        if comparable == expected:
+        if comparable == expected or (declared and not expected and _is_left_to_host(files, key)):
             expected = value
         elif reader.waits_for_restart:
             waits = reader.waits_for_restart(cluster, files, key, comparable, expected)
         yield ToolSetting(tool=reader.name, key=key, value=value, declared=expected, waits_for_restart=waits)
+
+
+def _is_left_to_host(files: proxy_facts.ProxyFiles, key: str) -> bool:
+    """Return whether a key is for a scheme, often ftp, to which mesosctl has given no proxy on the host."""
+    scheme = re.search("https?|ftp", key.lower())
+    return scheme is not None and not getattr(parse_proxy_settings(files.settings), scheme[0])
 
 
 def _drop_kept_entries(key: str, value: str, expected: str, kept: Collection[str]) -> str:

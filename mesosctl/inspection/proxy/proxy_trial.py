@@ -15,6 +15,7 @@ called a *trial* in the code, does not depend on the proxy settings that the hos
 import base64
 import shlex
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from mesosctl.engine.probe import ask
@@ -32,6 +33,7 @@ from mesosctl.tasks.proxy.ca import SYSTEM_BUNDLES
 from mesosctl.tasks.proxy.tools.package_managers import APT_CONF, DNF_CONF
 from mesosctl.templates import render
 
+GIT_PORT = 9418
 DOWNLOAD_SECONDS = 10
 REQUEST_SECONDS = 15
 SOURCE_SECONDS = 60
@@ -53,24 +55,46 @@ class Destinations:
     """The servers that bypass the proxy, as the value of the environment variable."""
 
 
-def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None) -> dict[str, list[ProxyTrial]]:
+def gather(
+    run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None, *, with_git: bool = False
+) -> dict[str, list[ProxyTrial]]:
     """Test the proxy from the hosts, and return the results by host name.
 
-    By default, the inventory's proxy is tested from all reachable hosts of `run`.
+    By default, the inventory's proxy is tested from all reachable hosts of `run`. With `with_git`, a result also says
+    if the proxy forbids the port of git://.
     """
     tested = proxy or run.cluster.proxy
     if not tested.configured:
         return {}
-    return {name: parse_trials(tested, answer) for name, answer in gather_answers(run, tested, hosts).items()}
+    answers = gather_answers(run, tested, hosts, with_git and tested.tools.git)
+    return {
+        name: [_add_forbidden_git_port(trial, answer) for trial in parse_trials(tested, answer)]
+        for name, answer in answers.items()
+    }
 
 
-def gather_answers(run: Run, proxy: Proxy, hosts: Sequence[Host] | None = None) -> dict[str, PrintedValues]:
+def gather_answers(
+    run: Run, proxy: Proxy, hosts: Sequence[Host] | None = None, with_git: bool = False
+) -> dict[str, PrintedValues]:
     """Run the proxy test, and return what each host has printed."""
     return ask_one_host_first(
         run,
         run.alive if hosts is None else hosts,
-        lambda host: build_program(proxy, choose_destinations(run.cluster, host)),
+        lambda host: build_program(proxy, choose_destinations(run.cluster, host), with_git=with_git),
         is_login_refused=lambda answer: bool(find_refused_login(parse_trials(proxy, answer))),
+    )
+
+
+def _add_forbidden_git_port(trial: ProxyTrial, answer: PrintedValues) -> ProxyTrial:
+    """Add a warning if the proxy accepts other requests but no tunnel for git://, as Squid does by default."""
+    if trial.result is not TrialResult.ACCEPTED or trial.proxy not in answer.all("forbids_git"):
+        return trial
+    fix = f"for git://, ask the proxy's administrator to allow CONNECT to port {GIT_PORT}, or use https:// remotes"
+    return replace(
+        trial,
+        result=TrialResult.FORBIDDEN,
+        message=f"{trial.message}; but it forbids port {GIT_PORT}, so git:// will fail",
+        fix=f"{trial.fix}; {fix}" if trial.fix else fix,
     )
 
 
@@ -119,7 +143,7 @@ def choose_destinations(cluster: Cluster, host: Host) -> Destinations:
     )
 
 
-def build_program(proxy: Proxy, destinations: Destinations) -> str:
+def build_program(proxy: Proxy, destinations: Destinations, *, with_git: bool = False) -> str:
     """Return the shell program that tests each of the proxy's addresses. The program's text contains the password."""
     # The clients get one list of CAs. A registry's CA must not be able to vouch for a proxy that gets the password.
     speaks_tls = any(url.scheme == "https" for url in list_distinct_urls(proxy))
@@ -141,6 +165,9 @@ def build_program(proxy: Proxy, destinations: Destinations) -> str:
         text += shlex.join(["select_proxy", *map(str, arguments)])
         for purpose in _list_purposes(proxy, url):
             text += f" && try_proxy {purpose} {shlex.quote(_build_request(proxy, url, purpose))}"
+        if with_git and url == (proxy.http or proxy.https):
+            requests = (_build_request(proxy, url, purpose) for purpose in ("git", "https"))
+            text += f" && try_git_port {shlex.join(requests)}"
         text += "\n"
     return text + '[ -z "$trusted" ] || rm -f "$trusted"\n'
 
@@ -178,7 +205,7 @@ def _list_purposes(proxy: Proxy, url: ProxyUrl) -> list[str]:
 
 
 def _build_request(proxy: Proxy, url: ProxyUrl, purpose: str) -> str:
-    """Return the request for `TEST_HOST_NAME`: a CONNECT for https, and otherwise a GET."""
+    """Return the request for `TEST_HOST_NAME`: a CONNECT for https and git, and otherwise a GET."""
     headers = "User-Agent: mesosctl\r\n"
     # openssl ends only when the proxy closes the connection. A plain proxy must not get this header: Cntlm would pass
     # it on, and its NTLM handshake needs a connection that stays open.
@@ -187,6 +214,6 @@ def _build_request(proxy: Proxy, url: ProxyUrl, purpose: str) -> str:
     if proxy.username:
         headers += f"Proxy-Authorization: Basic {base64.b64encode(format_login(proxy).encode()).decode()}\r\n"
 
-    if purpose == "https":
-        return f"CONNECT {TEST_HOST_NAME}:443 HTTP/1.1\r\nHost: {TEST_HOST_NAME}:443\r\n{headers}\r\n"
+    if port := {"https": 443, "git": GIT_PORT}.get(purpose):
+        return f"CONNECT {TEST_HOST_NAME}:{port} HTTP/1.1\r\nHost: {TEST_HOST_NAME}:{port}\r\n{headers}\r\n"
     return f"GET http://{TEST_HOST_NAME}/ HTTP/1.1\r\nHost: {TEST_HOST_NAME}\r\n{headers}\r\n"

@@ -183,6 +183,13 @@ try_proxy() {
 	[ -n "$_has_worked" ] || send_request "$1" "$2"
 }
 
+is_forbidden() { printf %s "$1" | exchange "$proxy_scheme" 2>/dev/null | head -n 1 | grep -aq '^HTTP/[0-9.]* 403'; }
+
+# try_git_port GIT_REQUEST HTTPS_REQUEST: reports a proxy that forbids a tunnel only because of its port.
+try_git_port() {
+	if is_forbidden "$1" && ! is_forbidden "$2"; then tell forbids_git "$proxy_route"; fi
+}
+
 tried_sources=
 if [ "$packages" = 1 ] && find_sources; then
 	tried_sources=$(use_new_settings; list_routes | try_sources)

@@ -84,7 +84,7 @@ class SetProxy(StepsOperation):
     def preview(self, plan: Plan, context: ClusterReader) -> Plan:
         plan = super().preview(plan, context)
         if plan.report and not plan.pending:  # `apply` will not be called
-            remaining_overrides.fail_overridden_hosts(plan.report, self._overrides)
+            remaining_overrides.check_after_run(plan.changes[0].context, plan.report, self._overrides)
         return plan
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts import proxy_overrides as override_facts
-from mesosctl.inspection.proxy import proxy_exceptions, proxy_overrides
+from mesosctl.inspection.proxy import proxy_detours, proxy_exceptions, proxy_overrides
 from mesosctl.inspection.proxy.proxy_overrides import Finding, Fixer
 from mesosctl.inventory import exported, proxy_edit
 from mesosctl.model import Host
@@ -122,16 +122,36 @@ def _offer_to_adopt(context: ClusterReader, entries: Sequence[str]) -> None:
 
 
 def check_after_run(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> None:
-    """Search the hosts again, and fail those that still have an override. `foreseen` is from `warn_before_run`.
+    """Search the hosts again, and fail those that still have an override. `foreseen` is from `warn_before_run`."""
+    fail_overridden_hosts(report, _search_after_run(context, report, foreseen))
 
-    What a login shell gets can be seen only now that mesosctl's files are in place.
+
+def check_after_bootstrap(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> None:
+    """Fail the new hosts that still have an override, and warn of those on the other hosts.
+
+    An override that somebody has added to an installed host must not block every later change of that host.
     """
+    remaining = _search_after_run(context, report, foreseen)
+    fail_overridden_hosts(report, {name: remaining[name] for name in remaining if context.facts[name].is_new_host})
+
+    unreported = {
+        name: [finding.override for finding in findings if finding not in foreseen.get(name, ())]
+        for name, findings in remaining.items()
+        if name not in report.failures
+    }
+    for names, override in proxy_gate.group_by_finding(unreported):
+        proxy_gate.warn_of_finding(context, names, override)
+
+
+def _search_after_run(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> FindingsByHost:
+    """Return the overrides that are in effect. What the shells and tools do shows only once our files are in place."""
     hosts = [host for host in proxy_gate.list_reached_hosts(context) if host.name not in report.failures]
     if report.interrupted or not hosts or not context.cluster.proxy.configured:
-        return
+        return {}
 
     with context.on(*hosts).open_run() as run:
         found = proxy_overrides.gather_findings(run)
+        routes = proxy_detours.gather(run)
     for name, failure in run.report.failures.items():
         report.hosts[name].failure = failure
 
@@ -139,8 +159,11 @@ def check_after_run(context: ClusterReader, report: Report, foreseen: FindingsBy
     for name, findings in found.items():
         # Our SSH session began before the edits, so it still has the variables that they have replaced.
         remaining[name] = [finding for finding in findings if not finding.is_of_session]
+        explained = {finding.override.tool for finding in remaining[name] if finding.fixer is not Fixer.USER}
+        detours = proxy_detours.find_detours(run.cluster, run.cluster.host(name), routes.get(name, ()), explained)
+        remaining[name] += [Finding(detour, Fixer.ADMINISTRATOR) for detour in detours]
         remaining[name] += [finding for finding in foreseen.get(name, ()) if finding.is_of_session]
-    fail_overridden_hosts(report, remaining)
+    return remaining
 
 
 def fail_overridden_hosts(report: Report, remaining: FindingsByHost) -> None:

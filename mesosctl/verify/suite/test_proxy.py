@@ -8,16 +8,15 @@ must connect to the cluster's own hosts directly. The tool name "profile" stands
 import re
 import shlex
 import xml.etree.ElementTree
-from collections.abc import Iterable
 from dataclasses import replace
 from urllib.parse import quote
 
 import pytest
 from testinfra.host import Host
 
-from mesosctl.engine.scripts import TELL
+from mesosctl.engine.scripts import TELL, render_script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.proxy import proxy_overrides, proxy_processes
+from mesosctl.inspection.proxy import proxy_detours, proxy_overrides, proxy_processes
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model import Host as Node
 from mesosctl.model.user_account import UserAccount
@@ -136,16 +135,26 @@ def run_query_program(host: Host, program: str) -> PrintedValues:
     return answer
 
 
-def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
-    """Fail if a file that mesosctl did not write overrides the proxy settings for the tool `name`.
+def read_login_variables(host: Host) -> dict[str, str]:
+    """Return the proxy variables of root's own login shell."""
+    program = render_script("inspection/proxy/proxy_env.sh", {}) + 'as_login env | sed "s/^/$n variable /"'
+    return parse_variables("\n".join(run_query_program(host, program).all("variable")))
 
-    The failure message gives that file's path. Without the path, the user could not easily find the cause, because
+
+def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
+    """Fail if a setting that mesosctl did not write overrides the proxy for the tool `name`.
+
+    The tool's files are searched, and then the tool is run. The failure message says where the setting is, because
     mesosctl's own files are correct and `mesosctl plan` shows nothing to change.
     """
     # For login shells, `with_environments` also reads the proxy variables that the shells really get.
     answer = run_query_program(host, proxy_overrides.build_program(cluster, node, with_environments=name == "profile"))
     findings = proxy_overrides.parse_findings(cluster, node, answer)
     overrides = [finding.override for finding in findings if finding.override.tool == name]
+    if not overrides:
+        program = proxy_detours.build_program(cluster, node, "packages" if name in ("apt", "dnf") else name)
+        routes = proxy_detours.parse_routes(cluster, node, run_query_program(host, program))
+        overrides = list(proxy_detours.find_detours(cluster, node, routes, explained=()))
     if overrides:
         raise AssertionError("; ".join(f"{override.message} ({override.fix})" for override in overrides))
 
@@ -154,7 +163,7 @@ def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -
 def test_login_shell(host: Host, node: Node, cluster: Cluster) -> None:
     """Login shells have the proxy variables, in lower and upper case"""
     assert_not_overridden(host, node, cluster, "profile")
-    environment = parse_variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    environment = read_login_variables(host)
     assert_proxy_urls(
         {scheme: environment.get(f"{scheme}_proxy", "") for scheme in get_expected_urls(cluster)}, cluster
     )
@@ -166,7 +175,7 @@ def test_login_shell(host: Host, node: Node, cluster: Cluster) -> None:
 @check(when=configures_tool("profile"))
 def test_login_shell_direct(host: Host, cluster: Cluster) -> None:
     """Login shells connect to the cluster's hosts directly"""
-    environment = parse_variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    environment = read_login_variables(host)
     assert_no_proxy_list(environment.get("no_proxy", ""), cluster)
     assert_no_proxy_list(environment.get("NO_PROXY", ""), cluster)
 
@@ -191,35 +200,6 @@ def test_agent_proxy(host: Host, cluster: Cluster) -> None:
         raise AssertionError("; ".join(deviations))
 
 
-# This script prints each URL and the first host that wget tries to reach for the URL. The caller replaces the word
-# ADDRESSES with the URLs. The shell function `wget` runs the real wget from a clean login shell. `unshare -n` gives
-# wget an empty network namespace, so wget never really connects. sed then extracts the host from the debug log, and
-# knows the messages of both wget and wget2.
-WGET_TARGETS_SCRIPT = r"""
-data=$(mktemp -d)
-wget() {
-	timeout 20 env -i HOME=/root XDG_DATA_HOME="$data" PATH="$PATH" LC_ALL=C sh -lc \
-		'exec unshare -n wget --debug -O /dev/null --tries=1 --timeout=5 --no-hsts "$0" 2>&1' "$1" |
-		sed -n 's/^[0-9. ]*\(Resolving\|resolving\|Connecting to\|trying\) \([^ ]*\).*/\2/p' | head -n 1
-}
-for address in ADDRESSES; do echo "$address $(wget "$address")"; done
-rm -r "$data"
-"""
-
-
-def find_wget_targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
-    """Return, for each URL, the host that wget would connect to from a login shell.
-
-    A value is either `host` or `host:port`. The result is empty if the tested host has no wget, or cannot create an
-    empty network namespace for wget.
-    """
-    if host.run("command -v wget && unshare -n true").rc != 0:
-        return {}
-
-    output = host.run(WGET_TARGETS_SCRIPT.replace("ADDRESSES", " ".join(map(shlex.quote, addresses)))).stdout
-    return {address: target.rstrip(".") for address, _, target in (line.partition(" ") for line in output.splitlines())}
-
-
 @check(when=configures_tool("wget"))
 def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """wget uses the proxy for all users, and connects to the cluster's hosts directly"""
@@ -241,15 +221,6 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
         )
         assert settings.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
         assert_no_proxy_list(settings.get("no_proxy", ""), cluster)
-
-    # Besides reading the files, see where wget really connects to.
-    declared = {"http": cluster.proxy.http, "https": cluster.proxy.https}
-    proxies = {f"{scheme}://outside.invalid/": proxy for scheme, proxy in declared.items() if proxy}
-    for url, target in find_wget_targets(host, proxies).items():
-        proxy = proxies[url]
-        is_proxy_host = target.strip("[]") == proxy.host
-        is_proxy = is_proxy_host or re.fullmatch(rf"\[?{re.escape(proxy.host)}\]?:{proxy.port}", target)
-        assert is_proxy, f"wget connects to {target or 'nobody'} for {url}"
 
 
 @check(Role.AGENT, when=lambda cluster: configures_tool("docker")(cluster) and cluster.docker.source != "none")

@@ -19,7 +19,7 @@ from tests.cluster import traced
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
-from tests.helpers.sites import lab_proxy
+from tests.helpers.sites import company_proxy, lab_proxy
 from tests.helpers.sites.lab_proxy import LabProxy
 from tests.helpers.waiting import eventually
 
@@ -34,11 +34,36 @@ APPS = {
     "own-command": {"env": OWN_VARIABLES},
     "own-docker": {"container": NGINX, "env": OWN_VARIABLES},
 }
+INSTALL_LOCALE_AND_TCSH = (
+    "apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -qy install locales tcsh && "
+    "localedef -i en_US -f UTF-8 en_US.UTF-8"
+)
+OLDER_SETTINGS = r"""
+touch /etc/default/locale; cp /etc/maven/settings.xml /root/.bashrc /etc/default/locale /var/tmp
+sed -i '0,/<proxies>/s||&<proxy><id>site</id><host>127.0.0.1</host><port>7</port></proxy>|' /etc/maven/settings.xml
+cat >>/root/.bashrc <<'END'
+case $- in *i*) ;; *) return ;; esac
+printf -v no_proxy '%s,' 198.51.100.{1..9}
+export no_proxy="${no_proxy%,}"
+END
+echo 'export HTTPS_PROXY=http://127.0.0.1:7' >/etc/profile.d/PROXY.sh
+echo LANG=en_US.UTF-8 >/etc/default/locale
+"""
+UNUSUAL_LOGINS = {
+    "dash": "usermod -s /bin/dash root",
+    "tcsh": "usermod -s /bin/tcsh root",
+    "prints and reads": "echo 'case $- in *i*) printf Welcome; read -r answer ;; esac' >>/root/.bashrc",
+    "becomes another shell": "echo 'case $- in *i*) exec tcsh ;; esac' >>/root/.bashrc",
+    "needs a terminal": "echo 'case $- in *i*) exec false ;; esac' >>/root/.bashrc",
+    "adds an exception": "echo 'export no_proxy=$no_proxy,nexus ftp_proxy=$http_proxy' >>/root/.bashrc",
+    "has the guide's gitproxy": "git config --file /root/.gitconfig core.gitproxy gitproxy",
+}
 
 
 @pytest.fixture(scope="module")
 def host(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with temporary_lab("readers", 1, ImageKind.BAKED) as made:
+        made.exec("h1", ["sh", "-c", INSTALL_LOCALE_AND_TCSH]).check_returncode()
         lab_proxy.cut_off(made)
         roles = {"h1": "zookeeper master marathon agent ingress monitoring"}
         yield initialized(made, roles, tmp_path_factory.mktemp("readers") / "inventory.yaml")
@@ -94,6 +119,61 @@ def managed_files(cluster: Cluster, resources: list[Resource]) -> set[str]:
 
 def is_ready(cluster: Cluster, service: Service) -> bool:
     return cluster.lab.exec("h1", ["sh", "-c", service.ready]).returncode == 0
+
+
+@pytest.fixture(scope="class")
+def behind_squid(host: Cluster) -> Iterator[None]:
+    with company_proxy.run_squids(str(lab_proxy.network_of(host.lab.hosts[0].address)[1])) as squid:
+        url = str(squid.urls["open"])
+        proxy = {"http": url, "https": url, "no_proxy": ".corp.test", "tools": {"packages": False}}
+        host.edit(lambda document: document.update(proxy=proxy))
+        yield
+        host.mesosctl("proxy", "unset", "--yes")
+
+
+@pytest.mark.usefixtures("behind_squid")
+class TestOlderSettings:
+    """These tests come first, because they need a host that has not been set up."""
+
+    def test_those_that_win_are_disabled_or_fail_every_command(self, host: Cluster) -> None:
+        host.sh("h1", OLDER_SETTINGS)
+        for command in ("bootstrap -y -l prepare", "proxy set --yes", "proxy show", "proxy test", "verify -k proxy"):
+            done = host.mesosctl(*command.split(), expect=ExitCode.FAILED)
+            print(done.stdout, done.stderr)
+            said = " ".join(f"{done.stdout} {done.stderr}".split())
+            assert "/root/.bashrc overrides the inventory's proxy for login shells: it sets a no_proxy" in said, command
+            assert "through 127.0.0.1:7, but should connect directly" in said, command
+            assert "/etc/maven/settings.xml" in said, command
+        assert "HTTPS_PROXY_disabled_by_mesosctl" in host.sh("h1", "cat /etc/profile.d/PROXY.sh")
+
+        host.sh("h1", "cd /var/tmp; cp settings.xml /etc/maven; cp locale /etc/default; cp .bashrc /root")
+        host.mesosctl("proxy", "set", "--yes")
+
+    def test_squids_refusal_of_git_is_reported(self, host: Cluster) -> None:
+        [trial] = host.report("proxy", "test", "git://example.com/")["trials"]["h1"]
+        assert trial["message"].endswith("it forbids port 9418, so git:// will fail")
+
+    @pytest.mark.parametrize("login", UNUSUAL_LOGINS)
+    def test_a_harmless_login_passes(self, host: Cluster, login: str) -> None:
+        host.sh("h1", UNUSUAL_LOGINS[login])
+        try:
+            shown = host.mesosctl("proxy", "show").stdout
+        finally:
+            host.sh("h1", "usermod -s /bin/bash root; cp /var/tmp/.bashrc /root; rm -f /root/.gitconfig")
+        assert ("does not read /etc/profile.d" in shown) is (login == "tcsh")
+        host.sh("h1", "[ ! -s /root/.bash_history ]")
+
+    def test_an_ssh_user_with_sudo_sees_roots_login(self, host: Cluster) -> None:
+        inventory = host.inventory.read_text()
+        host.edit(lambda document: document["ssh"].update(user="ops", sudo=True))
+        host.sh("h1", "echo unset https_proxy >>/root/.bashrc")
+        try:
+            [override] = host.report("proxy", "show", expect=ExitCode.FAILED)["overrides"]["h1"]
+        finally:
+            host.inventory.write_text(inventory)
+            host.sh("h1", "cp /var/tmp/.bashrc /root")
+        assert override["message"].endswith("for login shells: it sets no proxy")
+        assert "/root/.bashrc:" in override["fix"]
 
 
 def test_every_file_that_a_service_reads_is_declared(cluster: Cluster) -> None:

@@ -49,6 +49,8 @@ acl port_selective myportname selective
 acl known proxy_auth REQUIRED
 acl outside dstdomain -n {outside}
 acl unknown_name dstdomain -n .invalid
+acl git_port port 9418
+http_access deny unknown_name git_port
 deny_info 200:ERR_ACCESS_DENIED port_filter
 http_access deny port_filter
 http_access deny port_closed

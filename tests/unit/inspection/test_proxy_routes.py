@@ -210,6 +210,17 @@ class TestRead:
         assert route.wrong is is_wrong
         assert (f"curl uses {via} instead" in table) is is_wrong
 
+    @pytest.mark.parametrize(("tool", "is_wrong"), [("git", True), ("curl", False)])
+    def test_a_route_is_direct_only_if_it_is_also_without_a_login_shell(self, tool: str, is_wrong: bool) -> None:
+        lines = (f"saw {tool} http://m1/ direct", f"saw_bare {tool} http://m1/ via proxy.corp:3128")
+        route = self.routes("m1", f"tool {tool}", *lines)[tool, "http://m1/"]
+        assert (route.way, route.is_outside_login, route.wrong) == (Way.PROXY, True, is_wrong)
+
+    def test_a_tool_may_lack_the_proxy_without_a_login_shell(self) -> None:
+        lines = (f"saw curl {self.WEB[0]} via proxy.corp:3128", f"saw_bare curl {self.WEB[0]} direct")
+        route = self.routes("m1", "tool curl", *lines)["curl", self.WEB[0]]
+        assert (route.way, route.wrong) == (Way.PROXY, False)
+
     def test_docker_is_judged_by_its_own_account(self) -> None:
         settings = (
             "docker HTTPProxy http://xxxxx:xxxxx@proxy.corp:3128/",
@@ -254,6 +265,9 @@ class TestSettings:
         assert found["profile", "http_proxy"].as_declared
         assert not found["profile", "https_proxy"].as_declared  # the login is missing
         assert not any("hush" in one.declared for one in found.values())
+
+    def test_a_proxy_for_an_undeclared_scheme_is_left_to_the_host(self) -> None:
+        assert self.settings("setting profile ftp_proxy http://old:1/")["profile", "ftp_proxy"].as_declared
 
     def test_tools_that_are_not_installed_are_left_out(self) -> None:
         assert {tool for tool, _ in self.settings()} == {"profile"}

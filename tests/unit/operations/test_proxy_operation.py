@@ -12,7 +12,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.facts.proxy_overrides import CandidateFile, EditNote, OverrideFacts
 from mesosctl.inspection import package_sources
-from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
+from mesosctl.inspection.proxy import proxy_detours, proxy_overrides, proxy_trial
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.report import HostFailure, HostReport, Report, StageResult
 from mesosctl.operations import workflow
@@ -130,6 +130,21 @@ def test_older_settings_are_disabled_only_after_a_passed_test(cli, hosts, proxy,
     host.facts = replace(host.facts, enabled=enabled, proxy_overrides=OverrideFacts(files=(file,)))
 
     assert ("disable the older proxy in /etc/apt/apt.conf:1" in cli(f"{command} --dry-run", 2).out) == disables
+
+
+@pytest.mark.parametrize(
+    ("command", "is_new", "code"), [("proxy set", False, 1), ("bootstrap", True, 1), ("bootstrap", False, 0)]
+)
+def test_a_tool_that_keeps_another_proxy_is_reported(cli, hosts, proxy, monkeypatch, command, is_new, code):
+    give_settings(hosts, names(), declared_settings())
+    hosts["a1"].facts = replace(hosts["a1"].facts, enabled=frozenset() if is_new else frozenset({"mesos-agent"}))
+    answer = PrintedValues("-")
+    answer.add_line("- tool mvn")
+    answer.add_line("- saw maven http://example.com/ connector via old:1")
+    monkeypatch.setattr(proxy_detours, "ask", lambda *_: {"a1": answer})
+
+    printed = " ".join("".join(cli(f"{command} -y", code)).split())
+    assert "maven connects to http://example.com/ through old:1" in printed
 
 
 @pytest.mark.parametrize(("answer", "warns"), [("407 Basic", False), ("error refused", True)])

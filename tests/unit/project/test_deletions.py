@@ -32,7 +32,6 @@ EXCEPTIONS = {
         "tasks/packages/apt_key.py": 1,
         "tasks/packages/rpm_key.sh": 1,
         "transport/openssh/process.py": 2,
-        "verify/suite/test_proxy.py": 1,
     },
     "device files in an archive that was just unpacked": {"operations/storage/volume_data.py": 1},
     "only the files directly in a folder": {"tasks/zookeeper/move.sh": 1},

@@ -1,7 +1,7 @@
 """Adds the cluster's hosts and the inventory's exceptions to an older no_proxy that wins over mesosctl's."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from mesosctl.facts.proxy_overrides import CandidateFile
 from mesosctl.model import Cluster
@@ -27,6 +27,10 @@ def find_lists(file: CandidateFile) -> list[Setting]:
 def split_entries(value: str) -> list[str]:
     """Return the entries of a list, which may still have its quotes."""
     return re.findall(r"""[^\s,="']+""", value)
+
+
+def format_some(entries: Sequence[str]) -> str:
+    return ", ".join(entries[:4]) + (f" and {len(entries) - 4} more" if entries[4:] else "")
 
 
 def list_missing_entries(cluster: Cluster, file: CandidateFile, value: str) -> list[str]:

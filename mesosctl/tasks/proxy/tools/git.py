@@ -139,7 +139,10 @@ def _parse_gitconfig(text: str, *, has_our_block: bool = False) -> Iterator[Sett
 _SHOW_SCRIPT = r"""
 if has git; then
 	tell tool git
-	for _key in http.proxy core.gitproxy; do as_login git config --get-all $_key 2>/dev/null | setting git $_key; done
+	as_login git config --get http.proxy 2>/dev/null | setting git http.proxy
+	# Of these, git takes the first that is not for a single domain.
+	as_login git config --get-all core.gitproxy 2>/dev/null | grep -v -m 1 ' for ' |
+		sed 's|^gitproxy$|/usr/bin/gitproxy|' | setting git core.gitproxy
 fi
 """
 

@@ -240,8 +240,11 @@ try_maven() {
 		done
 		printf '</repositories></project>\n'
 	} >"$_folder/maven/pom.xml"
-	# The installation's own settings block http repositories; only the users' settings have proxies.
-	echo '<settings/>' >"$_folder/maven/settings.xml"
+	# The installation's settings may have proxies too. Its mirrors would take the place of the addresses, so they are
+	# renamed to an element that Maven skips.
+	_program=$(readlink -f "$(as_login sh -c 'command -v mvn')")
+	sed 's|<\(/\?\)mirrors\b|<\1skipped|g' "${_program%/*}/../conf/settings.xml" >"$_folder/maven/settings.xml" 2>/dev/null ||
+		echo '<settings/>' >"$_folder/maven/settings.xml"
 	timeout 90 unshare -n env -i sh "$_folder/login" mvn -B -X -gs "$_folder/maven/settings.xml" -f "$_folder/maven/pom.xml" \
 		-Dmaven.repo.local="$_folder/maven/repository" -Daether.connector.connectTimeout=2000 validate </dev/null 2>&1 |
 		sed -n "s/.*Using connector .* for \(http[^ ]*\)\(.*\)/$n saw maven \1 connector\2/p"
@@ -275,5 +278,5 @@ TOOL = ProxyTool(
             find_excuse=excuse_ipv6_networks,
         ),
     ),
-    files=(ConfigFiles(paths=("~/.m2/settings.xml",), parse=_find_settings),),
+    files=(ConfigFiles(paths=("/etc/maven/settings.xml", "~/.m2/settings.xml"), parse=_find_settings),),
 )

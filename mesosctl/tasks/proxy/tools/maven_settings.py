@@ -136,15 +136,11 @@ def _apply_edits(data: bytes, edits: list[tuple[int, int, bytes]]) -> str:
     return data.decode()
 
 
-def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
+def active_proxies(settings: str) -> dict[str, list[dict[str, str]]]:
     """Return the fields of each active proxy, grouped by protocol. Maven uses the first proxy of each protocol.
 
     Raise ElementTree.ParseError if the XML is malformed.
     """
-    if isinstance(settings, bytes):
-        # The parser lacks multi-byte encodings such as GBK. In a string, it ignores the declared encoding.
-        settings = settings.decode(errors="replace")
-
     proxies: dict[str, list[dict[str, str]]] = {}
     for element in ElementTree.fromstring(settings).iterfind("{*}proxies/{*}proxy"):
         fields = {child.tag.rpartition("}")[2]: (child.text or "").strip() for child in element}

@@ -320,15 +320,12 @@ def test_proxy_show_accepts_only_the_hosts_own_exceptions(tree, extra, passes):
     assert [setting.as_declared for setting in settings if setting.key == "DIRECT"] == [passes]
 
 
-def test_maven_settings_in_gbk_are_searched_and_merged(tree):
+def test_maven_settings_in_gbk_are_merged():
     ours = "<proxy><id>mesosctl-http</id></proxy>"
     proxies = f"<proxies><proxy><id>代理</id><host>old</host></proxy>{ours}</proxies>"
-    text = os.fsdecode(f'<?xml version="1.0" encoding="GBK"?><settings>{proxies}</settings>'.encode("gbk"))
-    tree.write("/root/.m2/settings.xml", text)
-    assert tree.find()[0].override.message.endswith("for Maven: it sets old:8080")
+    data = f'<?xml version="1.0" encoding="GBK"?><settings>{proxies}</settings>'.encode("gbk")
 
-    merged = maven_settings.merge(text, ours)
+    merged = maven_settings.merge(os.fsdecode(data), ours)
     assert 'encoding="UTF-8"' in merged
     assert "代理" in merged
-    tree.write("/root/.m2/settings.xml", merged)
-    assert tree.find() == []
+    assert maven_settings.active_proxies(merged)["http"][0]["id"] == "mesosctl-http"

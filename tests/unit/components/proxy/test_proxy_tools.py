@@ -21,7 +21,7 @@ READERS = [reader for tool in TOOLS for reader in tool.readers]
 PROBES = proxy_routes.list_probes()
 PROGRAMS = {
     "proxy show": proxy_settings.build_program(),
-    "proxy test": proxy_routes.build_routes_script(["http://example.invalid/"], ["git://example.invalid/"]),
+    "proxy test": proxy_routes.build_routes_script(["http://example.invalid/"], ["git://example.invalid/"], PROBES),
 }
 
 
