@@ -8,9 +8,9 @@ address or the no_proxy list.
 import functools
 import re
 from urllib.parse import unquote, urlsplit
-lazy from urllib.request import proxy_bypass_environment  # type: ignore[attr-defined]
 
 from mesosctl.model import Cluster, Proxy, ProxyUrl, Secret
+from mesosctl.shared.no_proxy import is_exempt
 from mesosctl.tasks.common import no_proxy
 
 _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s"']+)""", re.IGNORECASE)
@@ -26,8 +26,7 @@ def find_route(url: str, proxy: Proxy, no_proxy_list: str) -> str:
     """Return the proxy through which an agent's fetcher downloads a URL, or "direct"."""
     parts = urlsplit(url)
     address = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp}.get(parts.scheme)
-    is_exempt = proxy_bypass_environment(parts.netloc.rpartition("@")[2], {"no": no_proxy_list})
-    return str(address) if address and not is_exempt else "direct"
+    return str(address) if address and not is_exempt(url, no_proxy_list) else "direct"
 
 
 def parse_no_proxy(text: str) -> str:

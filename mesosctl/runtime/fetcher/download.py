@@ -1,7 +1,7 @@
 """Gets the content of one URI for the fetcher, the program that puts a task's files into the task's sandbox.
 
-A URI is downloaded by http, https or ftp, or copied from a local file. For http and https, the proxy variables in the
-environment apply. Credentials in a URI are sent only to that URI's server, and appear in no message.
+A URI is downloaded by http, https or ftp, or copied from a local file. The proxy variables in the environment apply.
+Credentials in a URI are sent only to that URI's server, and appear in no message.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from urllib.parse import quote, unquote, unquote_to_bytes, urlsplit
 
 from mesosctl.runtime.fetcher.plan import FetchError
 from mesosctl.runtime.fetcher.progress_file import ProgressWriter
+from mesosctl.runtime.fetcher.proxy import ProxyRouter
 from mesosctl.runtime.secret_values import split_login, without_login
 from mesosctl.shared import client_tls
 
@@ -38,18 +39,18 @@ def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: s
     `frameworks_home`.
     """
     redacted_uri = without_login(uri)  # without user and password
-    proxy_recorder = _ProxyRecorder()
+    router = ProxyRouter()
     try:
         scheme = urlsplit(redacted_uri).scheme if "://" in redacted_uri else ""
         if scheme in _REMOTE_SCHEMES:
-            _download_remote(uri, file, stall_seconds, proxy_recorder, progress)
+            _download_remote(uri, file, stall_seconds, router, progress)
         elif scheme in ("", "file"):
             with open(_resolve_local_path(redacted_uri, scheme, frameworks_home), "rb") as source:
                 copy_with_progress(source, file, progress)
         else:
             raise FetchError(f"Failed to fetch '{redacted_uri}': URIs of the scheme '{scheme}' are not supported")
     except (OSError, http.client.HTTPException, ValueError) as error:
-        proxy_note = f" (through the proxy {proxy_recorder.proxy})" if proxy_recorder.proxy else ""
+        proxy_note = f" (through the proxy {router.proxy})" if router.proxy else ""
         raise FetchError(f"Failed to fetch '{redacted_uri}': {_describe_error(error)}{proxy_note}") from None
 
 
@@ -82,11 +83,10 @@ def _resolve_local_path(uri: str, scheme: str, frameworks_home: str) -> str:
 
 
 def _download_remote(
-    uri: str, file: IO[bytes], stall_seconds: float, proxy_recorder: _ProxyRecorder, progress: ProgressWriter
+    uri: str, file: IO[bytes], stall_seconds: float, router: ProxyRouter, progress: ProgressWriter
 ) -> None:
     """Download an http, https or ftp URI into `file`. Raises ValueError if the size differs from Content-Length."""
-    # Build a new opener each time. The global opener of urllib reads the proxy variables only once.
-    opener = urllib.request.build_opener(_RedirectHandler, _HttpsHandler, proxy_recorder)
+    opener = urllib.request.build_opener(_RedirectHandler, _HttpsHandler, router)
     with opener.open(_build_request(uri), timeout=stall_seconds) as response:
         expected_size = response.headers.get("Content-Length")
         copy_with_progress(response, file, progress, None if expected_size is None else int(expected_size))
@@ -99,25 +99,6 @@ class _HttpsHandler(urllib.request.HTTPSHandler):
         # Loading the system's CA certificates takes time. They are loaded only here, so that downloads over plain http
         # need not wait for them.
         return self.do_open(http.client.HTTPSConnection, req, context=client_tls.create_context())
-
-
-class _ProxyRecorder(urllib.request.BaseHandler):
-    """A urllib handler that only records the proxy of the latest request, for error messages.
-
-    The proxy can change during a download, because a redirect may lead to another scheme or host.
-    """
-
-    proxy = ""
-    """The proxy's host and port, or "" for a direct connection."""
-
-    def default_open(self, request: urllib.request.Request) -> None:
-        """Record the proxy. urllib calls this method for every request, and then goes on to the next handler."""
-        # The URL's host and port: the text between "://" and the next slash.
-        server = request.full_url.partition("://")[2].partition("/")[0]
-        proxy_url = urllib.request.getproxies().get(urlsplit(request.full_url).scheme, "")
-        is_direct = urllib.request.proxy_bypass(server)
-        # Remove the credentials and the scheme from the proxy's URL.
-        self.proxy = "" if is_direct else proxy_url.rpartition("@")[2].rpartition("://")[2].rstrip("/")
 
 
 def _build_request(uri: str) -> urllib.request.Request:
