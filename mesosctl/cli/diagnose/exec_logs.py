@@ -88,7 +88,8 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
 
     The options of `exec` go before the command. If the command has one of them too, such as -l, put -- before it.
 
-    Exits with 0 if the command succeeded on all hosts. The audit log records who ran it.
+    The command gets the variables of the cluster's proxy. Exits with 0 if it succeeded on all hosts.
+    The audit log records who ran it.
 
     \b
     Examples:

@@ -8,6 +8,7 @@ from mesosctl.engine import audit
 from mesosctl.engine.command import run_command
 from mesosctl.engine.run import Run
 from mesosctl.model import Host
+from mesosctl.tasks.proxy.shells import PROFILE
 from mesosctl.transport import TransportError
 
 OnLine = Callable[[str, str], None]
@@ -37,6 +38,10 @@ def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
     """
     results = {host.name: ExecResult(host=host.name) for host in run.hosts}
     error: BaseException | None = None
+
+    # The host's own file supplies the proxy's variables, so the password is neither needed here nor sent.
+    if run.cluster.proxy.configured and run.cluster.proxy.tools.profile:
+        command = f"[ ! -r {PROFILE} ] || . {PROFILE}; {command}"
 
     def execute_on_host(host: Host) -> None:
         result = results[host.name]
