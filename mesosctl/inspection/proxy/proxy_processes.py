@@ -21,6 +21,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.shared.proxy_variables import REPLACED_NO_PROXY
 from mesosctl.support.text import list_some, plural, printable
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.mesos.package import CURRENT
@@ -207,7 +208,7 @@ def _has_old_proxy(task: TaskProxy, agent_proxy: AgentProxy, defined_by_app: Ite
 
     The variables named in `defined_by_app` are ignored too, because the app's definition sets them.
     """
-    set_by_mesosctl = any(map(_has_mesosctl_no_proxy, task.environments))
+    set_by_mesosctl = any(map(_comes_from_mesosctl, task.environments))
     if not (agent_proxy.variables or agent_proxy.containers or set_by_mesosctl):
         # Neither the agent nor the task shows any sign of mesosctl's proxy settings. If the task has proxy variables,
         # its own command has probably set them.
@@ -215,13 +216,13 @@ def _has_old_proxy(task: TaskProxy, agent_proxy: AgentProxy, defined_by_app: Ite
     return _is_outdated(task, agent_proxy, {*defined_by_app, "no_proxy"})
 
 
-def _has_mesosctl_no_proxy(variables: Variables) -> bool:
+def _comes_from_mesosctl(variables: Variables) -> bool:
     """Return whether mesosctl has set these variables.
 
     mesosctl always adds the DNS zone of the apps' virtual IPs (`ZONES[-1]`) to no_proxy. So finding that zone shows
-    that the variables come from mesosctl.
+    that the variables come from mesosctl. If the app has replaced that list, the agent has left a mark.
     """
-    return no_proxy.ZONES[-1] in variables.get("no_proxy", "")
+    return REPLACED_NO_PROXY in variables or no_proxy.ZONES[-1] in variables.get("no_proxy", "")
 
 
 def _fetch_defined_variables(apis: ClusterApis) -> dict[str, set[str]] | None:
@@ -278,12 +279,12 @@ def _is_outdated(task: TaskProxy, agent_proxy: AgentProxy, ignored_names: Iterab
     processes has the current values.
     """
     current = agent_proxy.containers if task.in_docker else agent_proxy.variables
-    if task.in_docker and not current and not _has_mesosctl_no_proxy(task.environments[0]):
+    if task.in_docker and not current and not _comes_from_mesosctl(task.environments[0]):
         # mesosctl has not set the container's variables. They come from its image or its definition.
         return False
 
-    # The variables are compared by their lower-case names. If a Docker app sets HTTP_PROXY, ignore http_proxy too.
-    ignored = {name.lower() if task.in_docker else name for name in ignored_names}
+    # The variables are compared by their lower-case names. If an app sets HTTP_PROXY, ignore http_proxy too.
+    ignored = {REPLACED_NO_PROXY, *map(str.lower, ignored_names)}
 
     def differs(environment: Variables) -> bool:
         return any(environment.get(name) != current.get(name) for name in {*environment, *current} - ignored)

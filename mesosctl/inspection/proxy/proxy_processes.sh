@@ -9,7 +9,7 @@ tasks() {
 		variable ~ /^MARATHON_APP_ID=./ { app[process] = substr(variable, 17) }
 		variable ~ /^MESOS_TASK_ID=./ { task[process] = substr(variable, 15) }
 		variable ~ /^MESOS_CONTAINER_NAME=/ && kind == "command" { in_docker[process] = 1 }
-		variable ~ /^(https?|ftp|no)_proxy=./ { proxy[process] = proxy[process] " " variable }
+		variable ~ /^((https?|ftp|no)_proxy|MESOS_NO_PROXY_REPLACED)=./ { proxy[process] = proxy[process] " " variable }
 		END {
 			for (process in app) {
 				line = head " " app[process] " " task[process] proxy[process]
@@ -29,7 +29,7 @@ if [ -n "$with_tasks" ]; then
 	# Executors keep a copy of these variables, because servers such as Redis overwrite their own.
 	_copies=$(find /proc/[0-9]*/fd -lname '/memfd:mesos-task-proxy*' 2>/dev/null)
 	# shellcheck disable=SC2086 # paths without spaces
-	grep -zsaHE '^(MARATHON_APP_ID|MESOS_TASK_ID|MESOS_CONTAINER_NAME|[a-z]*_proxy)=' /proc/[0-9]*/environ $_copies | tr '\n\0' ' \n' | tasks command
+	grep -zsaHE '^(MARATHON_APP_ID|MESOS_TASK_ID|MESOS_CONTAINER_NAME|MESOS_NO_PROXY_REPLACED|[a-z]*_proxy)=' /proc/[0-9]*/environ $_copies | tr '\n\0' ' \n' | tasks command
 	# The engine is asked, for the same reason.
 	# shellcheck disable=SC2016 # a template of Docker
 	timeout 10 docker ps --quiet --filter name=mesos- 2>/dev/null |

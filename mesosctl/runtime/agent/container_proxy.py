@@ -5,7 +5,6 @@ mesosctl writes them to `FILE` for the inventory setting `proxy.tools.containers
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
@@ -13,12 +12,10 @@ import msgspec
 FILE = Path("/etc/mesos-container-proxy.json")
 
 
-def read_container_proxy(own_names: Iterable[str]) -> dict[str, str]:
+def read_container_proxy() -> dict[str, str]:
     """Return the proxy variables for a new container, each in lower and in upper case.
 
-    `own_names` are the variables that the container sets itself. If it sets a proxy variable in lower or upper case,
-    both spellings are left out, because programs disagree about which takes precedence. Raises OSError, and ValueError
-    if the file is damaged.
+    Raises OSError, and ValueError if the file is damaged.
     """
     try:
         variables = msgspec.json.decode(FILE.read_bytes(), type=dict[str, str])
@@ -28,10 +25,4 @@ def read_container_proxy(own_names: Iterable[str]) -> dict[str, str]:
     except msgspec.DecodeError as error:
         raise ValueError(f"{FILE} is damaged ({error}); `mesosctl proxy set` writes it again") from None
 
-    overridden = {name.lower() for name in own_names}
-    both_spellings: dict[str, str] = {}
-    for name, value in variables.items():  # the file has the names in lower case
-        if name not in overridden:
-            both_spellings[name] = value
-            both_spellings[name.upper()] = value
-    return both_spellings
+    return variables | {name.upper(): value for name, value in variables.items()}

@@ -26,6 +26,7 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.tls import CA_FILE, executor_variables
 from mesosctl.shared.durations import format_mesos_duration
+from mesosctl.shared.proxy_variables import override_variables
 
 log = logging.getLogger(__name__)
 
@@ -76,7 +77,7 @@ def make_host_variables(inherited: Mapping[str, str], configured: Mapping[str, s
     `configured` comes from `--executor_environment_variables`, and takes precedence.
     """
     passed = {name: value for name, value in inherited.items() if _INHERITED.fullmatch(name)}
-    return {"PATH": os.defpath, **passed, **configured}
+    return override_variables({"PATH": os.defpath, **passed}, configured)
 
 
 def make_executor_environment(

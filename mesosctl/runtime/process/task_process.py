@@ -30,6 +30,7 @@ from mesosctl.runtime.protocol.containers import CommandInfo, Environment, TTYIn
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.secret_values import secret_data
 from mesosctl.runtime.task_labels import STOPS_PARENTS_FIRST, label_value
+from mesosctl.shared.proxy_variables import REPLACED_NO_PROXY, override_variables
 
 _NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0),)
 """The file action for `posix_spawn` that makes /dev/null the standard input. `stop_order.py` needs it writable."""
@@ -311,9 +312,8 @@ def _expose_proxy_settings(environment: Mapping[str, str]) -> None:
     `mesosctl doctor` is the command that diagnoses a cluster. It cannot rely on the task's /proc/PID/environ, because
     programs such as Redis and nginx overwrite their environment in memory.
     """
-    exposed_names = (
-        name for name in environment if name.endswith("_proxy") or name in ("MARATHON_APP_ID", "MESOS_TASK_ID")
-    )
+    other_names = ("MARATHON_APP_ID", "MESOS_TASK_ID", REPLACED_NO_PROXY)
+    exposed_names = (name for name in environment if name.endswith("_proxy") or name in other_names)
     text = "".join(f"{name}={environment[name]}\0" for name in exposed_names)
     with suppress(OSError, AttributeError):  # some builds of Python lack the function
         os.write(os.memfd_create("mesos-task-proxy"), os.fsencode(text))
@@ -333,7 +333,7 @@ def with_environment(base: Mapping[str, str], environment: Environment | None) -
         for variable in variables
         if variable.value is not None or variable.secret
     }
-    return {**base, **additions}
+    return override_variables(base, additions)
 
 
 def variable_value(variable: Environment.Variable) -> str:
