@@ -6,7 +6,7 @@ addresses that no proxy can serve. Each host adds its own names, which `list_own
 An exception holds for all ports of its server, because curl, wget, apt and Java cannot tell ports apart. git is the
 opposite: it matches only the ports that it is given, so it gets every port that an entry names.
 
-docs/reference/proxy.md lists what a tool cannot express, and tests/cluster/proxy/test_routes.py checks that list.
+docs/reference/proxy.md lists what a tool cannot express, and tests/cluster/proxy/route_matrix.py checks that list.
 """
 
 import ipaddress
@@ -129,25 +129,25 @@ def list_declared(cluster: Cluster) -> tuple[str, ...]:
 
 
 @once_per_cluster
-def list_added_for_docker(cluster: Cluster) -> tuple[str, ...]:
+def list_added_for_docker(cluster: Cluster, own_names: tuple[str, ...] = ()) -> tuple[str, ...]:
     """Return the entries that mesosctl adds to Docker's NO_PROXY: wherever in the cluster a registry may run.
 
     Docker bypasses the proxy for loopback by itself, and supports networks.
     """
     networks = Exceptions(networks=cluster.proxy.no_proxy.cidrs)
-    apps = (*ZONES, cluster.names.network) if cluster.proxy.no_proxy.nodes else ()
-    added = _deduplicate([*_list_nodes(cluster), *apps])
+    apps = ("0.0.0.0", *ZONES, cluster.names.network) if cluster.proxy.no_proxy.nodes else ()
+    added = _deduplicate([*_list_nodes(cluster), *apps, *own_names])
     return tuple(name for name in added if name not in list_declared(cluster) and not networks.covers(name))
 
 
 @once_per_cluster
-def format_for_docker(cluster: Cluster) -> str:
+def format_for_docker(cluster: Cluster, own_names: tuple[str, ...] = ()) -> str:
     """Return NO_PROXY for the Docker daemon.
 
     The added entries must come last. `tasks.proxy.docker_nodes` relies on that to avoid restarting Docker when only
     they change.
     """
-    return ",".join([*list_declared(cluster), *list_added_for_docker(cluster)])
+    return ",".join([*list_declared(cluster), *list_added_for_docker(cluster, own_names)])
 
 
 def list_for_apt(cluster: Cluster, sources: Iterable[str], own_names: Iterable[str] = ()) -> tuple[str, ...]:

@@ -63,7 +63,8 @@ def _build_drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> File | Fil
 
     if not is_on or facts.init != "systemd":
         return FileReverted(path=path, notify=(service,))
-    return File(path=path, content=_render_drop_in(cluster), mode="0600", notify=(service,))
+    content = _render_drop_in(cluster, no_proxy.list_own_names(cluster, facts.proxy_files))
+    return File(path=path, content=content, mode="0600", notify=(service,))
 
 
 def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) -> list[Resource]:
@@ -80,7 +81,8 @@ def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) ->
     else:
         return []
 
-    content = _render_environment(cluster, export=has_init_script) if is_on else ""
+    own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
+    content = _render_environment(cluster, own_names, export=has_init_script) if is_on else ""
     return [Block(path=path, name="proxy", content=content, mode="0600", notify=(facts.docker_engine.service,))]
 
 
@@ -117,23 +119,23 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
 
 
 @once_per_cluster
-def _render_drop_in(cluster: Cluster) -> str:
+def _render_drop_in(cluster: Cluster, own_names: tuple[str, ...]) -> str:
     return render(
         DROP_IN,
         proxy_url.make_urls(cluster.proxy),
-        no_proxy=no_proxy.format_for_docker(cluster),
-        node_count=len(no_proxy.list_added_for_docker(cluster)),
+        no_proxy=no_proxy.format_for_docker(cluster, own_names),
+        node_count=len(no_proxy.list_added_for_docker(cluster, own_names)),
     )
 
 
 @once_per_cluster
-def _render_environment(cluster: Cluster, *, export: bool) -> str:
+def _render_environment(cluster: Cluster, own_names: tuple[str, ...], *, export: bool) -> str:
     """Return mesosctl's block for the environment file: in shell syntax with `export`, and otherwise in systemd's."""
     return render(
         SYSCONFIG,
         proxy_url.make_urls(cluster.proxy),
-        no_proxy=no_proxy.format_for_docker(cluster),
-        node_count=len(no_proxy.list_added_for_docker(cluster)),
+        no_proxy=no_proxy.format_for_docker(cluster, own_names),
+        node_count=len(no_proxy.list_added_for_docker(cluster, own_names)),
         export=export,
     )
 
@@ -141,7 +143,8 @@ def _render_environment(cluster: Cluster, *, export: bool) -> str:
 def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects the daemon to report, by key."""
     urls = list_shown_urls(cluster)
-    return {"HTTPProxy": urls["http"], "HTTPSProxy": urls["https"], "NoProxy": no_proxy.format_for_docker(cluster)}
+    exceptions = no_proxy.format_for_docker(cluster, no_proxy.list_own_names(cluster, files))
+    return {"HTTPProxy": urls["http"], "HTTPSProxy": urls["https"], "NoProxy": exceptions}
 
 
 def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str, declared: str) -> bool:

@@ -84,7 +84,7 @@ def test_an_upgrade_adds_the_zones_of_apps_without_a_restart(facts, networks, mo
 
     with monkeypatch.context() as release_0_12:
         nodes = () if networks else ("10.0.0.1", "10.0.0.2")
-        release_0_12.setattr(no_proxy, "list_added_for_docker", lambda cluster: nodes)
+        release_0_12.setattr(no_proxy, "list_added_for_docker", lambda *_: nodes)
         files = written(make_cluster(), facts)
 
     assert files != written(make_cluster(), facts)

@@ -136,14 +136,14 @@ def test_the_authority_restarts_docker_only_on_agents() -> None:
     assert [found["the proxy's certificate authority"].notify for found in declared] == [("docker",), ()]
 
 
-def test_containers_get_the_variables_that_they_do_not_set(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_containers_get_the_variables_in_both_spellings(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = f"file {container_proxy.FILE}"
     assert file not in resources(cluster())
     monkeypatch.setattr(container_proxy, "FILE", tmp_path / "file")
-    assert container_proxy.read_container_proxy([]) == {}
+    assert container_proxy.read_container_proxy() == {}
     (tmp_path / "file").write_text(content(resources(cluster(tools=ProxyTools(containers=True))), file))
-    variables = container_proxy.read_container_proxy(["HTTP_PROXY", "ftp_proxy"])
-    assert set(variables) == {"https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY"}
+    variables = container_proxy.read_container_proxy()
+    assert variables["no_proxy"] == variables["NO_PROXY"]
     assert credentials(variables["HTTPS_PROXY"]) == ("ann o'hara", PASSWORD)
 
 
@@ -192,7 +192,7 @@ def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
     assert credentials(values["HTTPS_PROXY"]) == ("ann o'hara", PASSWORD)
     assert values["NO_PROXY"] == (
         "localhost,127.0.0.1,corp.example,10.0.0.0/8,172.16.0.0/12,m1,a1,192.168.7.9,"
-        "mesos,l4lb.thisdcos.directory,198.19.240.0/20"
+        "0.0.0.0,mesos,l4lb.thisdcos.directory,198.19.240.0/20"
     )
     unit = tmp_path / "docker.service"
     unit.write_text("[Service]\nExecStart=/bin/true\n" + drop_in.content)
