@@ -502,6 +502,30 @@ def test_only_instances_that_are_shown_are_marked_and_killed(page: Page, maratho
     assert first not in left
 
 
+@pytest.mark.parametrize("action", ["Scale", "Restart"])
+def test_an_action_with_a_probable_mistake_must_be_accepted(page: Page, marathon: Marathon, action: str) -> None:
+    post(marathon, "/db")
+    marathon.until_deployed()
+    version = marathon.get("/v2/apps/db").json["app"]["version"]
+    mistake = {"code": "split-data", "id": "/db", "field": "/", "message": "data would be lost"}
+    page.route("**/v2/verdict", lambda route: route.fulfill(json={"mistakes": [mistake]}), times=3)
+    show(page, "/db")
+    button(page, action).click()
+    if action == "Scale":
+        dialog(page).get_by_label("Instances").fill("2")
+
+    for _ in range(2):
+        button(dialog(page), action).click()
+        expect(dialog(page)).to_contain_text("Data would be lost")
+        expect(button(dialog(page), action)).to_be_enabled()
+    assert marathon.get("/v2/apps/db").json["app"]["version"] == version
+
+    dialog(page).get_by_label("Deploy it anyway").check()
+    button(dialog(page), action).click()
+    expect(dialog(page)).to_have_count(0)
+    assert marathon.get("/v2/apps/db").json["app"]["version"] != version
+
+
 def test_a_locked_app_is_changed_by_force_only(page: Page, marathon: Marathon) -> None:
     post(marathon, "/stuck", cpus=1000)
     show(page, "/stuck")

@@ -158,6 +158,10 @@ def test_only_the_step_from_one_volume_to_several_needs_accept(run: Run, cli: Cl
     async def check(api: Api) -> None:
         await deploy(api, DATABASE | VIP)
         await assert_needs_accept(cli, api, "app scale db 2", "split-data")
+        # This is what the web UI asks before it scales a group.
+        verdict = await ask(api, "admin", "POST", "/v2/verdict", {"groups": [{"id": "/", "scaleBy": 2}], "force": True})
+        assert [mistake["code"] for mistake in verdict.json["mistakes"]] == ["split-data"]
+
         await deploy(api, {"instances": 0})
         await assert_admitted(cli, api, "app scale db 1")
         await assert_needs_accept(cli, api, "app scale db 3", "split-data")
