@@ -8,7 +8,6 @@ open stream is called the subscription. Every other call is a separate request t
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import AsyncGenerator, Mapping
 from typing import Self
 
@@ -16,7 +15,7 @@ import aiohttp
 from aiohttp import hdrs
 from yarl import URL
 
-from mesosctl.runtime.framework.errors import RefusedError
+from mesosctl.runtime.framework.errors import FrameworkError, RefusedError
 from mesosctl.runtime.http.authentication import basic_header
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
@@ -24,8 +23,6 @@ from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.tls import Client, get_unverified_client
 from mesosctl.runtime.tls_choice import TlsChoice, accepts_plain, offers_tls
-
-log = logging.getLogger(__name__)
 
 PATH = "/api/v1/scheduler"
 STREAM_ID = "Mesos-Stream-Id"
@@ -48,15 +45,17 @@ class MasterConnection:
     The methods raise RefusedError, ConnectionError and its subclasses, and aiohttp.ClientError.
     """
 
-    def __init__(self, credential: Credential | None, tls: Client | None, media_type: MediaType) -> None:
-        """Create the HTTP session. `tls` holds the client's TLS settings, or is None if TLS is not configured."""
+    def __init__(
+        self, credential: Credential | None, tls: Client | None, media_type: MediaType, *, verify: bool = True
+    ) -> None:
+        """Create the HTTP session. `tls` and `verify` are as for `Scheduler`."""
         self._tls_choice = TlsChoice(tls)
         """Chooses between HTTPS and plain HTTP for each master.
 
         After a failed request, this object tests which of the two protocols the master speaks.
         """
         self._has_credential_without_tls = credential is not None and tls is None
-        self._has_warned = False
+        self._verify = verify
 
         self._media_type = media_type
         self._stream: tuple[URL, Client | None, str] | None = None
@@ -145,9 +144,8 @@ class MasterConnection:
     async def _choose_tls(self, host: str, port: int) -> Client | None:
         """Return the TLS settings to use for a master, or None for plain HTTP.
 
-        A scheduler may have a credential but no TLS settings. To protect the credential, HTTPS is still used if the
-        master offers HTTPS. Without TLS settings the master's certificate cannot be verified, so a warning is logged
-        once. The credential is sent in clear text only if the master accepts nothing but plain HTTP.
+        A scheduler may have a credential but no TLS settings. It sends the credential in clear text only if the master
+        accepts nothing but plain HTTP. Otherwise raise FrameworkError, unless the master need not be verified.
         """
         if not self._has_credential_without_tls:
             return await self._tls_choice.choose_settings(host, port)
@@ -157,13 +155,10 @@ class MasterConnection:
                 return None
             raise LostError(f"{host}:{port} answers neither HTTPS nor HTTP")
 
-        if not self._has_warned:
-            self._has_warned = True
-            log.warning(
-                "The certificate of the master at %s:%d is not verified, so an impostor could obtain the framework's "
-                "secret. Give the scheduler the cluster's authority: tls=ssl.create_default_context(cafile='ca.pem')",
-                host,
-                port,
+        if self._verify:
+            raise FrameworkError(
+                f"the master at {host}:{port} uses TLS, and the secret is not sent to a master that cannot be "
+                "verified. Give the scheduler the cluster's CA: tls=ssl.create_default_context(cafile='ca.pem')"
             )
         return get_unverified_client()
 

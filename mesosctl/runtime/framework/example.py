@@ -165,7 +165,7 @@ def main() -> None:
     parser.add_argument("command", nargs="+", help="shell command to run on an agent")
     parser.add_argument("--user", help="the account on the agents that runs the commands; default: your own name")
     parser.add_argument("--principal", help="log in with this name and the secret in $MESOS_SECRET")
-    parser.add_argument("--ca", metavar="FILE", help="use HTTPS, and verify the masters with this authority")
+    parser.add_argument("--ca", metavar="FILE", help="the CA certificate of a secured cluster")
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.WARNING, format="%(message)s")
 

@@ -71,8 +71,8 @@ class Scheduler:
     - `info` describes the framework. Set `info.id` to continue as an existing framework.
     - `credential` is sent by HTTP basic authentication. Its principal is used if `info` has no principal.
     - `tls` makes the connection use HTTPS. Pass an SSL context, or a `mesosctl.runtime.tls.Client` for more settings.
-      Without `tls`, a credential is still sent by HTTPS if the master offers HTTPS. The master is then not verified,
-      and a warning is logged.
+      If the master offers HTTPS, a credential without `tls` raises FrameworkError. With `verify=False`, the credential
+      is sent by HTTPS instead, without verifying the master.
     - With `acknowledge`, each status update is acknowledged when the next event is requested.
     - `guard` is for schedulers that run as several replicas and elect one as the active replica. It is awaited before
       every subscription and call, and should block until this replica is sure to be active. Otherwise a replaced
@@ -86,6 +86,7 @@ class Scheduler:
         *,
         credential: Credential | None = None,
         tls: ssl.SSLContext | Client | None = None,
+        verify: bool = True,
         media_type: MediaType = MediaType.JSON,
         acknowledge: bool = True,
         guard: Callable[[], Awaitable[object]] | None = None,
@@ -96,6 +97,7 @@ class Scheduler:
         self._master = master
         self._credential = credential
         self._tls = Client(tls, by_address=False) if isinstance(tls, ssl.SSLContext) else tls
+        self._verify = verify
         self._media_type = media_type
         self._acknowledges_automatically = acknowledge
         self._guard = guard
@@ -149,7 +151,7 @@ class Scheduler:
         return self._session.reconciling
 
     async def __aenter__(self) -> Self:
-        self._connection = MasterConnection(self._credential, self._tls, self._media_type)
+        self._connection = MasterConnection(self._credential, self._tls, self._media_type, verify=self._verify)
         self._spawn(self._run_forwarding_errors(self._follow_leader()))
         self._spawn(self._run_forwarding_errors(self._stay_subscribed()))
         return self

@@ -122,6 +122,7 @@ async def _lead_when_elected(context: Context) -> None:
             info,
             credential=load_credential(flags),
             tls=load_client_tls(os.environ),
+            verify=False,  # While a cluster is being secured, the masters offer TLS before Marathon has the CA.
             acknowledge=False,  # The core acknowledges each status update itself.
             guard=leadership.wait_until_certain,  # Send nothing while another Marathon might lead.
         )

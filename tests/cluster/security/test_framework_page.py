@@ -84,9 +84,9 @@ def test_the_example_runs_its_commands(cluster):
     assert (done.returncode, done.stdout.count("TASK_FINISHED"), done.stderr) == (0, 2, "")
 
 
-def test_without_the_authority_it_works_and_warns(cluster):
+def test_without_the_authority_the_secret_is_not_sent(cluster):
     done = run_example(cluster, "--ca", "ca.pem")
-    assert (done.returncode, done.stderr.count("is not verified")) == (0, 1)
+    assert (done.returncode, done.stderr.count("cannot be verified")) == (1, 1)
 
 
 def test_without_a_credential_it_says_what_the_master_wants(cluster):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -16,7 +15,7 @@ from aiohttp import web
 
 from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.framework.connection import MasterConnection
-from mesosctl.runtime.framework.errors import RefusedError
+from mesosctl.runtime.framework.errors import FrameworkError
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.server import serve
 from mesosctl.runtime.marathon.api.proxy import Proxy
@@ -144,9 +143,16 @@ def test_a_client_speaks_what_the_server_understands(variables: dict[str, str], 
 
 
 @pytest.mark.parametrize(
-    ("master", "scheme", "warnings"), [(OPEN, "http", 0), (DUAL, "https", 1), (STRICT, "https", 1)]
+    ("master", "verify", "schemes"),
+    [
+        (OPEN, True, ["http"]),
+        (DUAL, True, []),
+        (STRICT, True, []),
+        (DUAL, False, ["https"]),
+        (STRICT, False, ["https"]),
+    ],
 )
-def test_a_scheduler_without_settings_sends_its_secret_by_tls_if_it_can(variables, caplog, master, scheme, warnings):
+def test_a_scheduler_without_settings_keeps_its_secret_from_an_unverified_master(variables, master, verify, schemes):
     schemes_with_secret = []
 
     async def refuse(request: web.Request) -> web.Response:
@@ -156,16 +162,16 @@ def test_a_scheduler_without_settings_sends_its_secret_by_tls_if_it_can(variable
     async def scenario() -> None:
         app = web.Application()
         app.router.add_post("/api/v1/scheduler", refuse)
-        connection = MasterConnection(Credential(principal="mine", secret="hidden"), None, MediaType.JSON)
+        connection = MasterConnection(
+            Credential(principal="mine", secret="hidden"), None, MediaType.JSON, verify=verify
+        )
         async with served(app, settings(variables, master)) as port, connection:
             for _ in range(2):
-                with pytest.raises(RefusedError, match="HTTP basic authentication"):
+                with pytest.raises(FrameworkError, match="HTTP basic authentication" if schemes else "cafile"):
                     await anext(connection.subscribe(f"127.0.0.1:{port}", Call(), is_elected=True))
 
     asyncio.run(scenario())
-    assert schemes_with_secret == [scheme, scheme]
-    warned = [record.name for record in caplog.records if record.levelno >= logging.WARNING]
-    assert warned == ["mesosctl.runtime.framework.connection"] * warnings
+    assert schemes_with_secret == schemes * 2
 
 
 @pytest.mark.parametrize(
