@@ -46,7 +46,7 @@ place for a user name.
 """
 ALLOW_ADVICE = (
     "ask the proxy's administrator whether it denies these hosts or that server; "
-    "if the hosts reach the server directly, add it to no_proxy"
+    "if the hosts reach the server directly, add its name or address to no_proxy"
 )
 EXCEPTION_ADVICE = "mesosctl keeps exceptions for single servers; remove that setting to use the inventory's proxy"
 _UNKNOWN_NAME_STATUSES = ("404", "500", "502", "503", "504")

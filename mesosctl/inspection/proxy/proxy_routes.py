@@ -20,6 +20,7 @@ from urllib.parse import urlsplit
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import render_script
+from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.support.text import bracket_ipv6
@@ -106,7 +107,8 @@ def list_probes() -> list[RouteProbe]:
 def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], list[Route]]]:
     """Return, by host name, the programs that are installed there, and each program's route to each URL."""
     web_urls, git_urls = split_urls(urls)
-    script = build_routes_script(web_urls, git_urls, list_probes())
+    script = render_script("facts/proxy.sh", {"proxy_files": "", "has_proxy": "1"})  # for the host's own names
+    script += build_routes_script(web_urls, git_urls, list_probes())
     answers = ask(run, "proxy test", lambda host: script)
     return {
         host.name: (
@@ -212,6 +214,7 @@ def parse_routes(
     """Yield the route of each installed program to each address, from the lines that the script printed on a host."""
     in_login, outside_login = _group_messages(answer, "saw"), _group_messages(answer, "saw_bare")
 
+    own_names = no_proxy.list_own_names(cluster, proxy_facts.read(answer))
     installed = _find_installed(answer)
     for probe in list_probes():
         if probe.name not in installed:
@@ -223,13 +226,15 @@ def parse_routes(
                 way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
                 way, via = infer_way(address, in_login.get(key, []))
-            route = _judge_route(cluster, host, probe, Route(tool=probe.name, address=address, way=way, via=via))
+            route = _judge_route(
+                cluster, host, probe, Route(tool=probe.name, address=address, way=way, via=via), own_names
+            )
 
             # Without the variables, a program that has no proxy in a file goes direct. That is as intended.
             way, via = infer_way(address, outside_login.get(key, []))
             if way is Way.PROXY and not route.wrong and (way, via) != (route.way, route.via):
                 bare = Route(tool=probe.name, address=address, way=way, via=via, is_outside_login=True)
-                route = _judge_route(cluster, host, probe, bare)
+                route = _judge_route(cluster, host, probe, bare, own_names)
             yield route
 
 
@@ -242,14 +247,16 @@ def _group_messages(answer: PrintedValues, key: str) -> dict[tuple[str, str], li
     return messages
 
 
-def _judge_route(cluster: Cluster, host: Host, probe: RouteProbe, route: Route) -> Route:
+def _judge_route(cluster: Cluster, host: Host, probe: RouteProbe, route: Route, own_names: tuple[str, ...]) -> Route:
     """Return an observed route together with what the inventory declares for it."""
-    declared = find_declared_way(cluster, host, probe.name, route.address)
+    target = urlsplit(route.address).hostname or ""
+    is_own_name = no_proxy.Exceptions(hosts=own_names).covers(target)
+    declared = Way.DIRECT if is_own_name else find_declared_way(cluster, host, probe.name, route.address)
     other_proxy = route.way is declared is Way.PROXY and _is_other_proxy(cluster, host, probe, route.via)
 
     excuse = ""
     if route.way is Way.PROXY and declared is Way.DIRECT:
-        excuse = probe.find_excuse(cluster, urlsplit(route.address).hostname or "")
+        excuse = probe.find_excuse(cluster, target)
         # mesosctl gives curl only the variables, but the host may have a .curlrc.
         tool, _ = find_probe(probe.name)
         has_our_file = tool is not shells.TOOL and tool.is_configured_on(cluster, host)
@@ -352,7 +359,10 @@ def _find_git_way(host: str, lines: Sequence[str]) -> tuple[Way, str]:
     """Return the way and the proxy command for a git:// address.
 
     git reaches a proxy by running the command in its setting core.gitProxy, and its trace then shows that command.
+    mesosctl's command also serves the exceptions that git cannot match, and says so in the trace.
     """
+    if "gitproxy: connecting directly" in lines:
+        return Way.DIRECT, ""
     for line in lines:
         if match := re.search(rf"run_command: (\S+) '?{re.escape(host)}'? \d+", line):
             return Way.PROXY, match[1]

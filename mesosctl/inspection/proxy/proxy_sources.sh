@@ -6,6 +6,7 @@
 #   apt_name              the name of mesosctl's file in apt.conf.d
 #   apt_conf, dnf_conf    the new settings
 #   new_no_proxy          the new value of no_proxy
+#   address_prefixes      how the addresses in its networks begin
 #   proxy_ca              certificates to trust besides the system's, or nothing
 #   system_bundles        the files that may have the system's CAs
 #   idle_seconds          how long a server may be silent
@@ -70,7 +71,14 @@ find_sources() {
 # Makes the package manager use the new settings, for the rest of a subshell. They are read last, so that no older
 # setting overrides them. The host's exceptions for single servers still apply.
 use_new_settings() {
-	export no_proxy="$new_no_proxy" NO_PROXY="$new_no_proxy"
+	no_proxy=$new_no_proxy
+	# apt matches no networks, so mesosctl's file will list the sources in them one by one.
+	[ "$manager" != apt ] || for _server in $(printf '%s\n' "$sources" | sed -n 's|^[a-z]*://\([0-9.]*\)[:/].*|\1|p'); do
+		for _prefix in $address_prefixes; do
+			case $_server. in "${_prefix%.}".*) no_proxy=$no_proxy,$_server ;; esac
+		done
+	done
+	export no_proxy NO_PROXY="$no_proxy"
 	_own_ca=
 	if [ "$manager" = apt ]; then
 		eval "$(apt-config shell _parts Dir::Etc::Parts/d _own_ca Acquire::https::CaInfo)"

@@ -175,11 +175,13 @@ def build_program(proxy: Proxy, destinations: Destinations, *, with_git: bool = 
 def build_source_functions(proxy: Proxy, exceptions: str) -> str:
     """Return `proxy_sources.sh` with the package managers' settings for `proxy`. `exceptions` becomes no_proxy."""
     dnf_proxy = str(proxy.https or proxy.http or "")
+    networks = [entry for entry in exceptions.split(",") if "/" in entry]
     variables = {
         "apt_name": APT_CONF.rpartition("/")[2],
         "apt_conf": render(APT_CONF, make_urls(proxy), direct=()),
         "dnf_conf": render(DNF_CONF["dnf"], address=dnf_proxy, username=proxy.username or "", password=password(proxy)),
         "new_no_proxy": exceptions,
+        "address_prefixes": " ".join(prefix for network in networks for prefix in no_proxy.split_network(network)),
         "proxy_ca": "\n".join(proxy.authorities),
         "system_bundles": SYSTEM_BUNDLES,
         "idle_seconds": str(REQUEST_SECONDS),

@@ -199,14 +199,14 @@ def _list_ports(cluster: Cluster) -> list[int]:
 
 @once_per_cluster
 def list_address_prefixes(cluster: Cluster) -> tuple[str, ...]:
-    """Return the IPv4 networks as beginnings of addresses, such as `10.1.`, for the tools that only compare text.
+    return _deduplicate(prefix for network in list_exceptions(cluster).networks for prefix in split_network(network))
+
+
+def split_network(text: str) -> Iterator[str]:
+    """Yield an IPv4 network as beginnings of addresses, such as `10.1.`, for the tools that only compare text.
 
     A network whose prefix length is no multiple of 8 needs several. One that is smaller than /24 yields addresses.
     """
-    return _deduplicate(prefix for network in list_exceptions(cluster).networks for prefix in _split_network(network))
-
-
-def _split_network(text: str) -> Iterator[str]:
     network = ipaddress.ip_network(text)
     if network.version == 4:
         whole_bytes = max(1, math.ceil(network.prefixlen / 8))

@@ -186,7 +186,7 @@ def _find_excuse(cluster: Cluster, target: str) -> str:
 
     Docker's restart may have been postponed after mesosctl added an entry, such as a node that joined.
     """
-    is_added = no_proxy.covers(cluster, target) and not no_proxy.list_declared_exceptions(cluster).covers(target)
+    is_added = not no_proxy.list_declared_exceptions(cluster).covers(target)
     return "it was started without this address in its NO_PROXY" if is_added else ""
 
 

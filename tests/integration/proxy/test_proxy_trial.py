@@ -333,6 +333,7 @@ def test_a_mirror_that_bypasses_the_proxy_needs_none(host: AptHost, company: Com
     proxy = without_login(company.urls["filter"])
     host.set_source(f"{local_mirror} stable main")
     assert "no download was tested" in host.try_proxy(proxy, no_proxy="127.0.0.1").message
+    assert "no download was tested" in host.try_proxy(proxy, no_proxy="127.0.0.0/9").message
     (host.folder / "apt.conf.d/50own").write_text('Acquire::http::Proxy::127.0.0.1 "DIRECT";\n')
     assert "no download was tested" in host.try_proxy(proxy).message
 

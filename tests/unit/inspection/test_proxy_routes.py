@@ -99,6 +99,7 @@ def test_what_a_tool_says(line: str, way: Way, via: str) -> None:
         ("git://m1/", "trace: run_command: /usr/bin/gitproxy m1 9418", Way.PROXY),
         ("git://m1/", "fatal: unable to look up m1 (port 9418) (Temporary failure in name resolution)", Way.DIRECT),
         ("git://m1/", "fatal: unable to connect to m1:", Way.DIRECT),
+        ("git://m1:1/", "gitproxy: connecting directly", Way.DIRECT),
         ("git://m1/", "trace: run_command: git something", Way.UNKNOWN),
     ],
 )

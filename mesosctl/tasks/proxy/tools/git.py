@@ -31,7 +31,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
-    excuse_ipv6_networks,
+    excuse_ipv6,
     list_shown_urls,
 )
 from mesosctl.templates import render
@@ -167,7 +167,7 @@ TOOL = ProxyTool(
             command="git",
             functions=_TRY_GIT,
             is_reported_if_missing=True,
-            find_excuse=excuse_ipv6_networks,
+            find_excuse=excuse_ipv6,
         ),
         RouteProbe(
             name="git://",
@@ -178,7 +178,7 @@ TOOL = ProxyTool(
             call='for _address in $git_addresses; do beside try_git "$_address"; done',
             uses_git_protocol=True,
             reads_variables=False,
-            find_excuse=excuse_ipv6_networks,
+            find_excuse=excuse_ipv6,
         ),
     ),
     files=(

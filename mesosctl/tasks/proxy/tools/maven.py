@@ -32,7 +32,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     RouteProbe,
     SettingsReader,
     decode_sent_text,
-    excuse_ipv6_networks,
+    excuse_ipv6,
 )
 from mesosctl.templates import render
 
@@ -275,7 +275,7 @@ TOOL = ProxyTool(
             call="try_maven",
             is_reported_if_missing=True,
             reads_variables=False,
-            find_excuse=excuse_ipv6_networks,
+            find_excuse=excuse_ipv6,
         ),
     ),
     files=(ConfigFiles(paths=("/etc/maven/settings.xml", "~/.m2/settings.xml"), parse=_find_settings),),

@@ -68,12 +68,12 @@ def excuse_networks(cluster: Cluster, target: str) -> str:
     """
     if is_address(target) and target not in no_proxy.list_exceptions(cluster).hosts:
         return "this tool supports only addresses, not networks"
-    return ""
+    return excuse_ipv6(cluster, target)
 
 
-def excuse_ipv6_networks(cluster: Cluster, target: str) -> str:
-    """Like `excuse_networks`, for the tools that get IPv4 networks as wildcards."""
-    return "this tool supports no IPv6 networks" if ":" in target and excuse_networks(cluster, target) else ""
+def excuse_ipv6(cluster: Cluster, target: str) -> str:
+    """Like `excuse_networks`, for the tools that match no IPv6 networks, or no IPv6 addresses at all."""
+    return "this tool cannot match this IPv6 address" if ":" in target else ""
 
 
 def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
