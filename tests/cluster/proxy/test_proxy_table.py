@@ -1,5 +1,7 @@
 """For each kind of proxy, the six commands that test a proxy must agree with what apt and Docker can do.
 
+Every tool must also take the route that the inventory declares, which `route_matrix.py` measures.
+
 The host reaches only real Squid and Cntlm. Behind them are a Debian mirror and a Docker registry of the test's own.
 """
 
@@ -20,6 +22,7 @@ from mesosctl.model import ProxyUrl
 from mesosctl.security import certificates
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on
+from tests.cluster.proxy import route_matrix
 from tests.conftest import temporary_lab
 from tests.helpers.ports import free_port
 from tests.helpers.sites import company_proxy, lab_proxy, proxies
@@ -42,6 +45,7 @@ class Company:
     """The inventory's settings for each kind of proxy."""
     mirror: str
     image: str
+    squid_log: Path
 
     def declare(self, kind: str) -> None:
         self.cluster.edit(lambda document: document.update(proxy=self.proxies[kind]))
@@ -107,7 +111,8 @@ def company(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Company]:
         lab = stack.enter_context(temporary_lab("proxies", 1, ImageKind.BAKED))
         lab_proxy.cut_off(lab)
         gateway = str(lab_proxy.network_of(lab.hosts[0].address)[1])
-        squid = stack.enter_context(company_proxy.run_squids(gateway)).urls
+        squids = stack.enter_context(company_proxy.run_squids(gateway))
+        squid = squids.urls
         relay = stack.enter_context(company_proxy.run_cntlm(folder, squid["ntlm"], gateway))
         mirror = stack.enter_context(company_proxy.serve_mirror(files))
         registry = stack.enter_context(run_registry(folder))
@@ -125,7 +130,7 @@ def company(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Company]:
             "https for a plain port": describe_proxy(replace(squid["open"], scheme="https")),
         }
         cluster = cluster_on(lab, {"h1": "zookeeper master marathon agent"}, folder / "inventory.yaml")
-        company = Company(cluster, kinds, mirror, f"{registry}/tools:1")
+        company = Company(cluster, kinds, mirror, f"{registry}/tools:1", squids.log)
 
         cluster.sh("h1", "rm -f /etc/apt/sources.list.d/*; grep -lis proxy /etc/apt/apt.conf.d/* | xargs rm -f")
         cluster.sh("h1", f"echo 'deb {mirror} ./' >/etc/apt/sources.list")
@@ -150,6 +155,26 @@ def test_the_manuals_relay_serves_pulls_and_containers(company: Company) -> None
     company.run(f"app run {definition}", ExitCode.OK)
     assert "BEGIN PGP SIGNED MESSAGE" in company.run("app logs /download", ExitCode.OK)
     company.run("app destroy /download --yes", ExitCode.OK)
+
+
+def test_each_tool_takes_the_route_that_the_manual_promises(company: Company) -> None:
+    matrix = route_matrix.RouteMatrix(company.cluster, company.squid_log)
+    proxy = company.proxies["no login"] | {"no_proxy": route_matrix.NO_PROXY}
+    with matrix.serve_destinations():
+        company.cluster.edit(lambda document: document.update(proxy=proxy))
+        # Only a network in no_proxy covers this source.
+        source = "/etc/apt/sources.list.d/internal.list"
+        company.cluster.sh("h1", f"echo 'deb [trusted=yes] http://203.0.113.9/debs ./' >{source}")
+        company.run("proxy set --yes", ExitCode.OK)
+        assert "203.0.113.9/debs" not in company.squid_log.read_text()
+        company.cluster.sh("h1", f"rm {source}")
+
+        assert route_matrix.list_wrong_cells(matrix.measure()) == []
+        company.run("proxy show", ExitCode.OK)
+        company.run("proxy test", ExitCode.OK)
+        columns = (route_matrix.OUTSIDE, "names and addresses", "IPv4 networks", "IPv6 addresses")
+        urls = [f"http://{server}/" for column in columns for server in route_matrix.DESTINATIONS[column]]
+        company.run(f"proxy test {' '.join(urls)}", ExitCode.OK)
 
 
 @pytest.mark.parametrize("kind", ["Cntlm", "no login", "Basic", "two proxies"])
