@@ -273,7 +273,7 @@ class HostComponents:
         context.survey.facts.update(survey.facts)
         with advice_for_ansible():
             proxy_gate.check_changed_proxy_settings(context)
-        proxy.print_proxy_warnings(context, context.facts)
+        proxy.print_proxy_warnings(context)
         return bool(context.survey.may_disable_overrides)
 
     def _get_admission_and_facts(self) -> tuple[Admission, Facts]:

@@ -11,12 +11,15 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.model.user_account import USUAL_ROOT, UserAccount
 
+USER_LOGIN_FILE = ".mesosctl-proxy.sh"
+"""The file in a home that has the proxy's credentials. Its owner is reported too, so that the file can be deleted."""
+
 _ACCOUNT = re.compile(r"([^:]+):(\d+):(\d+):(.*)")
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/accounts.sh` reads."""
-    return {"ssh_user": host.ssh.user, "proxy_users": " ".join(cluster.proxy.users)}
+    return {"ssh_user": host.ssh.user, "proxy_users": " ".join(cluster.proxy.users), "login_file": USER_LOGIN_FILE}
 
 
 def read(answer: PrintedValues) -> dict[str, UserAccount]:

@@ -1,6 +1,6 @@
 # Facts about the accounts whose homes mesosctl writes to; read by accounts.py. See host.sh for tell and note.
 #
-# Set by the head of the program: ssh_user (the inventory's) and proxy_users (separated by blanks).
+# Set by the head of the program: ssh_user (the inventory's), proxy_users (separated by blanks) and login_file.
 
 # look_up_account NAME: reports the account and sets _ids (UID:GID) and _home, or fails if the host does not know it.
 # Names from a directory service may contain anything, as in `Bob Miller@corp.example`.
@@ -35,4 +35,12 @@ for _user in $proxy_users; do
 	if recorded "original $_file"; then
 		tell file "original $_file:$(base64 -w 0 "$S/original/$(printf %s "$_file" | tr / %)" 2>/dev/null)"
 	fi
+done
+# The accounts that have got the proxy's credentials earlier.
+_rest=$nl$manifest$nl
+while case $_rest in *"/$login_file$nl"*) ;; *) false ;; esac do
+	_home=${_rest%%"/$login_file$nl"*}
+	_rest=$nl${_rest#*"/$login_file$nl"}
+	_home=${_home##*"$nl"}
+	if _user=$(timeout 20 stat -L -c %U -- "${_home#* }" 2>/dev/null); then look_up_account "$_user" || :; fi
 done

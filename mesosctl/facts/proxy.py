@@ -17,10 +17,15 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.support.frozen import frozen
 
+LOGIN_FILE = "/etc/mesosctl-proxy.sh"
+"""The proxy's variables with the credentials. See `tasks/proxy/tools/users.py`."""
+DOCKER_LOGIN_FILE = "/etc/mesosctl-docker-proxy.env"
 FILES = (
+    LOGIN_FILE,
     "/etc/profile.d/proxy.sh",
     "/etc/apt/apt.conf.d/90mesosctl-proxy",
     "/etc/systemd/system/docker.service.d/http-proxy.conf",
+    DOCKER_LOGIN_FILE,
     "/etc/mesos-container-proxy.json",
     "/etc/mesos-agent-proxy.sh",
 )

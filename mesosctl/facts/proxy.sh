@@ -44,7 +44,7 @@ for _file in $proxy_files; do
 	sed -n -e "/:\/\//s/^/$n proxy_line /p" -e "s/^export no_proxy=/$n proxy_line &/p" $proxy_files 2>/dev/null
 	break
 done
-for _file in /etc/systemd/system/*docker*.service.d/http-proxy.conf; do
+for _file in /etc/systemd/system/*docker*.service.d/http-proxy.conf /etc/mesosctl-docker-proxy.env; do
 	[ ! -f "$_file" ] || tell docker_proxy "$_file $(base64 -w 0 <"$_file")"
 done
 # Under systemd, mesosctl writes only to the first of these.

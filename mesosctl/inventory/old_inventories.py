@@ -8,6 +8,9 @@ from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import Cluster, DeclaredCluster, old_defaults
 from mesosctl.model.origins import EDITION
 
+_NEW_KEYS = ("proxy.credentials_for",)
+"""The keys that an upgrade may ask for, and that 0.12.0 does not know."""
+
 
 def with_old_values(cluster: DeclaredCluster, edition: int) -> bytes:
     """Return the cluster's inventory with today's defaults, and with the lines that keep an edition's settings."""
@@ -35,6 +38,7 @@ def describe_edits_for_rollback(cluster: Cluster) -> Iterator[str]:
     elif edition != cluster.defaults and (cluster.defaults or not origins.has_role_lists):
         values.insert(0, ("defaults", str(edition)))
 
+    deleted += [key for key in _NEW_KEYS if key in origins.stated]
     if deleted:
         yield f"To keep this inventory for mesosctl 0.12.0, delete these keys: {', '.join(deleted)}"
     if values:

@@ -87,6 +87,12 @@ OLD_DEFAULTS = (
     OldDefault("marathon.flags.mesos_authentication_principal", (), "without `secure`, no volumes either", 1),
     OldDefault(_FEATURES, (), _WITHOUT_FEATURES, 1, _has_bundled_runtime),
     OldDefault(_FEATURES, (), _WITHOUT_FEATURES, 2, lambda cluster: not _has_bundled_runtime(cluster)),
+    OldDefault(
+        "proxy.credentials_for",
+        "everyone",
+        "every account and every task can read the proxy's password",
+        concerns=lambda cluster: cluster.proxy.has_login,
+    ),
 )
 
 

@@ -3,11 +3,13 @@
 This module only declares the keys. The package `tasks/proxy/` uses their values to configure each tool on the hosts.
 """
 
+from enum import StrEnum
+
 from mesosctl.settings import formats as form
 from mesosctl.settings import proxy_syntax
 from mesosctl.settings.cautions import Caution, is_removed
 from mesosctl.settings.fields import setting
-from mesosctl.settings.kinds import BOOLEAN, ListOf, Text
+from mesosctl.settings.kinds import BOOLEAN, Choice, ListOf, Text
 from mesosctl.settings.references import PROXY_PASSWORD
 from mesosctl.settings.section import Abbreviated, Section
 from mesosctl.settings.values import ProxyUrl, Secret
@@ -89,6 +91,18 @@ class ProxyTools:
         return self.profile if self.agent is None else self.agent
 
 
+class Audience(StrEnum):
+    """Who gets the proxy's user name and password. Each value includes those before it."""
+
+    USERS = "users"
+    TASKS = "tasks"
+    EVERYONE = "everyone"
+
+
+def _rank(audience: str | None) -> int:
+    return list(Audience).index(Audience(audience or Audience.USERS))
+
+
 @frozen(kw_only=True)
 class Proxy:
     """The section `proxy`."""
@@ -116,6 +130,16 @@ class Proxy:
     password: Secret | None = setting(
         None, PROXY_PASSWORD, "Password at the proxy.", example="env:PROXY_PASSWORD", common=True
     )
+    credentials_for: Audience = setting(
+        Audience.USERS,
+        Choice({str(audience): audience for audience in Audience}),
+        "Who gets the user name and password. users: root, the SSH user, `proxy.users`, the package manager, Docker's "
+        "engine and the agents' downloads. tasks: also the tasks without an image. everyone: every account.",
+        cautions=[
+            Caution(lambda old, new: _rank(new) > _rank(old), "More accounts can then read the proxy's password."),
+            Caution(lambda old, new: _rank(new) < _rank(old), "Apps or accounts may lose their login to the proxy."),
+        ],
+    )
     ca: str | None = setting(
         None,
         form.AUTHORITIES,
@@ -138,13 +162,26 @@ class Proxy:
     users: tuple[str, ...] = setting(
         ("root",),
         ListOf(form.USER, example="root"),
-        "Users whose own files (~/.wgetrc, ~/.m2/settings.xml) are written.",
+        "Users who get the proxy's credentials, and whose own files (~/.wgetrc, ~/.m2/settings.xml) are written.",
     )
 
     @property
     def configured(self) -> bool:
         """Whether a proxy is set for at least one protocol."""
         return bool(self.http or self.https or self.ftp)
+
+    @property
+    def has_login(self) -> bool:
+        return self.configured and bool(self.username)
+
+    @property
+    def has_private_login(self) -> bool:
+        """Whether there are credentials that must stay out of everything that all accounts can read."""
+        return self.has_login and self.credentials_for != Audience.EVERYONE
+
+    @property
+    def hides_login_from_tasks(self) -> bool:
+        return self.has_login and self.credentials_for == Audience.USERS
 
     @property
     def lacks_password(self) -> bool:

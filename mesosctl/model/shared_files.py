@@ -150,7 +150,7 @@ SHARED_FILES = (
         switch="proxy.tools.docker: false",
     ),
     SharedFile(
-        paths=("/etc/wgetrc", "/etc/wget2rc", "~/.wgetrc"),
+        paths=("/etc/wgetrc", "/etc/wget2rc", "~/.wgetrc", "~/.wget2rc"),
         content="A block with the proxy",
         loss="wget has only the proxy of its environment.",
         switch="proxy.tools.wget: false",

@@ -25,7 +25,7 @@ from tests.helpers.waiting import TIMEOUT, eventually
 
 USER = "anna"
 PASSWORD = "p@ss: /%&<'\"$"
-"""ASCII: socat 1.7 encodes other letters wrongly, of which mesosctl warns."""
+"""ASCII: Maven encodes other letters wrongly, of which mesosctl warns."""
 
 
 @dataclass

@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from mesosctl.engine.run import Run
-from mesosctl.facts import Facts
 from mesosctl.facts.proxy import ProxyFacts, ProxyTrial, TrialResult
 from mesosctl.inspection.check import HostView
 from mesosctl.inspection.proxy import proxy_overrides, proxy_trial
@@ -61,7 +60,7 @@ def check_proxy(view: HostView) -> Iterator[Problem]:
         yield view.ok("proxy-override", "no other file sets another proxy")
 
 
-def list_notes(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def list_notes(cluster: Cluster) -> Iterator[Problem]:
     """Yield notes on limitations that remain even with correct proxy settings. The notes have the severity OK.
 
     For example, wget does not understand a network such as 10.0.0.0/8 in `no_proxy`.
@@ -70,6 +69,5 @@ def list_notes(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
         for note in (
             *no_proxy.list_limitations(cluster),
             *proxy_advice.mirror_notes(cluster).values(),
-            *proxy_advice.list_login_notes(cluster, facts),
         ):
             yield Problem("proxy-notes", (), note, severity=Severity.OK)

@@ -20,7 +20,7 @@ from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.facts.proxy_overrides import Access, CandidateFile
 from mesosctl.model import Cluster, Host, Proxy
 from mesosctl.support.frozen import frozen
-from mesosctl.tasks.common.proxy_url import extract_server
+from mesosctl.tasks.common.proxy_url import extract_server, remove_login
 from mesosctl.tasks.proxy import agent, shells
 from mesosctl.tasks.proxy.overrides import bypass_lists, edits
 from mesosctl.tasks.proxy.overrides.kinds import KINDS, SEARCHED_PATHS
@@ -134,6 +134,12 @@ def find_unread_profile(answer: PrintedValues) -> Iterator[ProxyOverride]:
         yield ProxyOverride(tool="profile", path=shells.PROFILE, message=message, fix=fix)
 
 
+def _is_public_address(proxy: Proxy, kind: str, name: str, value: str) -> bool:
+    """Return whether an environment that all accounts share has the right proxy, without its private credentials."""
+    address = remove_login(edits.get_declared_value(proxy, extract_scheme(name)))
+    return proxy.has_private_login and kind in ("ssh", "unit") and edits.is_same_address(value, address)
+
+
 def _find_in_environments(proxy: Proxy, answer: PrintedValues, explained_values: Sequence[str]) -> list[Finding]:
     """Return the variables that differ from mesosctl's, except for the values that have already been found in files."""
     findings: dict[str, Finding] = {}
@@ -142,6 +148,8 @@ def _find_in_environments(proxy: Proxy, answer: PrintedValues, explained_values:
         kind, content, place = [*line.split(" ", 2), ""][:3]
         name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
         if any(edits.is_same_address(value, known) for known in explained_values):
+            continue
+        if _is_public_address(proxy, kind, name, value):
             continue
 
         subject = extract_scheme(name)

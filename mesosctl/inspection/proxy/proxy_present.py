@@ -48,7 +48,8 @@ def parse_proxy_settings(text: str) -> Proxy:
         except ValueError:
             # Skip an address that was broken by a manual edit.
             continue
-        username, password = unquote(parts.username or ""), unquote(parts.password or "")
+        if parts.username:  # the files that every account reads may have only the address
+            username, password = unquote(parts.username), unquote(parts.password or "")
 
     return Proxy(
         http=urls.get("http"),

@@ -47,10 +47,19 @@ class AgentProxy:
     """The proxy variables of a running agent, and of its tasks."""
 
     variables: Variables = field(repr=False)
-    """The agent's own variables. Mesos' fetcher and every new task outside Docker inherit these variables."""
+    """The agent's own variables, which its fetcher inherits."""
     containers: Variables = field(repr=False)
     """The variables that a new Docker task gets."""
     tasks: Sequence[TaskProxy] = ()
+    hides_login: bool = False
+    """Whether the agent removes the credentials from its variables for tasks."""
+
+    @property
+    def task_variables(self) -> Variables:
+        """The variables that a new task outside Docker gets."""
+        if not self.hides_login:
+            return self.variables
+        return {name: proxy_url.remove_login(value) for name, value in self.variables.items()}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -109,6 +118,7 @@ def parse_agent_proxy(answer: PrintedValues) -> AgentProxy | None:
         variables=_parse_variables(answer.all("agent")),
         containers=_parse_variables(answer.all("containers")),
         tasks=tasks,
+        hides_login=bool(answer.first("hides_login")),
     )
 
 
@@ -126,6 +136,8 @@ def describe_deviations(cluster: Cluster, agent_proxy: AgentProxy) -> Iterator[s
     declared, tools = dict(proxy_url.list_variables(cluster)), cluster.proxy.tools
     if tools.configures_agent and (deviation := _describe_deviation(agent_proxy.variables, declared)):
         yield f"the running agent gives fetches and new tasks {deviation}"
+    elif tools.configures_agent and agent_proxy.hides_login != cluster.proxy.hides_login_from_tasks:
+        yield f"the running agent gives new tasks {'no' if agent_proxy.hides_login else 'the'} credentials of the proxy"
     if tools.containers and (deviation := _describe_deviation(agent_proxy.containers, declared)):
         yield f"the running agent gives new Docker tasks {deviation}"
 
@@ -278,7 +290,7 @@ def _is_outdated(task: TaskProxy, agent_proxy: AgentProxy, ignored_names: Iterab
     A task may give different variables to its child processes. So the task counts as up to date if at least one of its
     processes has the current values.
     """
-    current = agent_proxy.containers if task.in_docker else agent_proxy.variables
+    current = agent_proxy.containers if task.in_docker else agent_proxy.task_variables
     if task.in_docker and not current and not _comes_from_mesosctl(task.environments[0]):
         # mesosctl has not set the container's variables. They come from its image or its definition.
         return False

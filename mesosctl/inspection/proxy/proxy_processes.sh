@@ -20,6 +20,7 @@ tasks() {
 
 if find_agent; then
 	tell running yes
+	if agent_hides_login; then tell hides_login yes; fi
 	agent_proxy | sed "s/^/$n agent /"
 	if [ -f "$containers" ] && ls "$release"/lib/mesosctl/lib/python*/site-packages/mesosctl/"$module" >/dev/null 2>&1; then
 		sed -n "s/^ *\"\([a-z]*_proxy\)\": \"\(.*\)\",\{0,1\}\$/$n containers \1=\2/p" "$containers"

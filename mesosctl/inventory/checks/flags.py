@@ -9,6 +9,7 @@ from mesosctl.errors import Severity
 from mesosctl.inventory.checks.roles import list_role_keys
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability, Clusterd, MesosKind
+from mesosctl.model.proxy import Audience
 from mesosctl.settings.flag_values import (
     CLUSTERD_FLAGS,
     HEADROOM,
@@ -198,7 +199,10 @@ def check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsRead
 
 
 def check_container_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report `proxy.tools.containers` if Docker tasks would not get the proxy, or could not reach it."""
+    """Report the keys that give tasks the proxy, if tasks would not get it, or could not reach it."""
+    if cluster.proxy.credentials_for == Audience.TASKS and not cluster.can(Capability.CONTAINER_PROXY):
+        message = "only the bundled agent passes the proxy to tasks; use `everyone`, or set each app's variables"
+        reader.report_at_path(("proxy", "credentials_for"), message, involved=(("distribution",),))
     if not cluster.proxy.tools.containers:
         return
 

@@ -7,13 +7,12 @@ Before the settings change, a safety check in `proxy_gate` lets the hosts send t
 request is called a "trial". The proxy's user name and password are its "login".
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import quote
 
 from mesosctl.engine.step import Step
 from mesosctl.errors import UsageError
-from mesosctl.facts import Facts
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.inventory import proxy_edit
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
@@ -78,7 +77,7 @@ class SetProxy(StepsOperation):
         edited = plan.changes[0].context
         proxy_gate.check_changed_proxy_settings(edited, command=self.action, always=True, url_argument=self._url)
         search = remaining_overrides.search_hosts(edited, ask_hosts=True)
-        print_proxy_warnings(edited, search.facts)
+        print_proxy_warnings(edited)
         self._overrides = remaining_overrides.warn_before_run(edited, search)
 
     def preview(self, plan: Plan, context: ClusterReader) -> Plan:
@@ -215,7 +214,7 @@ def list_unfinished_hosts(plan: Plan, report: Report) -> list[str]:
     return unfinished
 
 
-def print_proxy_warnings(context: ClusterReader, facts: Mapping[str, Facts]) -> None:
+def print_proxy_warnings(context: ClusterReader) -> None:
     """Print the warnings about the proxy settings that concern this run."""
     if not context.cluster.proxy.configured:
         return
@@ -224,20 +223,16 @@ def print_proxy_warnings(context: ClusterReader, facts: Mapping[str, Facts]) -> 
     # the proxy is new.
     hosts_by_previous_proxy = proxy_gate.find_previous_proxies(context)
     is_new = sum(len(hosts) for hosts in hosts_by_previous_proxy.values()) == len(reached)
-    for warning in _list_warnings(context, reached, facts, is_new=is_new):
+    for warning in _list_warnings(context, reached, is_new=is_new):
         context.events.warn(f"warning: {warning}")
 
 
-def _list_warnings(
-    context: ClusterReader, hosts: Sequence[Host], facts: Mapping[str, Facts], *, is_new: bool
-) -> Iterator[str]:
+def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
     """Yield the likely mistakes in the proxy settings, and advice about the settings that are new in this run.
 
     Later runs do not repeat the advice, but `mesosctl check` always prints it.
     """
     yield from proxy_advice.list_warnings(context.cluster)
-    if is_new:
-        yield from proxy_advice.list_login_notes(context.cluster, facts)
 
     # The note about a Docker registry mirror is given if the proxy is new, or if no agent's Docker has that mirror yet.
     engines = [context.facts[host.name].docker_engine for host in hosts if host.has(Role.AGENT)]

@@ -269,10 +269,8 @@ IDS = (
         IdKind.PREFLIGHT,
         "proxy-notes",
         meaning="Nothing can fail here. The notes describe side effects of your proxy settings.",
-        consequence="A tool may use the proxy although you exempted an address, and some users of the host can read "
-        "the proxy's password.",
-        method="Lists the exemptions that a tool cannot apply, the mirrors that are reached through the proxy, and "
-        "who can read the proxy's password.",
+        consequence="A tool may use the proxy although you exempted an address.",
+        method="Lists the exemptions that a tool cannot apply, and the mirrors that are reached through the proxy.",
         advice="No action is needed unless a note surprises you. In that case, adjust `proxy.no_proxy` or "
         "`proxy.tools` in the [proxy settings](../proxy.md).",
     ),

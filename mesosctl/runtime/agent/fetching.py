@@ -18,7 +18,7 @@ import pwd
 import shutil
 import stat
 from collections import OrderedDict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -87,8 +87,10 @@ class Fetcher:
     The agent's garbage collector calls `list_places` and `list_garbage`, to delete cached files when a disk fills up.
     """
 
-    def __init__(self, flags: AgentFlags, fork_server: ForkServer) -> None:
+    def __init__(self, flags: AgentFlags, fork_server: ForkServer, proxy_with_login: Mapping[str, str]) -> None:
+        """`proxy_with_login` has the proxy variables whose credentials no other process gets."""
         self._flags = flags
+        self._proxy_with_login = proxy_with_login
         self._fork_server = fork_server
         self._directory = _choose_cache_directory(flags)
         self._entries: OrderedDict[Key, _Entry] = OrderedDict()
@@ -261,6 +263,7 @@ class Fetcher:
         flags = self._flags
         plan = Plan(directory, tuple(items), destination.user, flags.fetcher_stall_timeout, flags.frameworks_home)
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESOS_")}
+        environment |= self._proxy_with_login
         environment[PLAN_VARIABLE] = msgspec.json.encode(plan).decode()
 
         download.measure = partial(read_progress, destination.directory)

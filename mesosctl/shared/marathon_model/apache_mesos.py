@@ -317,7 +317,8 @@ DIFFERENCES = (
         fields=_find_outside_docker_behind_proxy,
         effect=Effect.LOSS,
         what="the task will not inherit the proxy's variables",
-        fix="if it needs them, begin the command with `. /etc/profile.d/proxy.sh;`",
+        fix="if it needs them, begin the command with `. /etc/profile.d/proxy.sh;`. A proxy's password also needs "
+        "`proxy.credentials_for: everyone`",
     ),
     Difference(
         concerns="a shell command without `exec` or `trap`",

@@ -3,6 +3,7 @@
 The URLs include the proxy's user name and password, percent-encoded as in RFC 3986.
 """
 
+import re
 from typing import NamedTuple
 
 from mesosctl.model import Cluster, Proxy, ProxyUrl
@@ -12,7 +13,7 @@ from mesosctl.templates.filters import percent
 
 
 class ProxyUrls(NamedTuple):
-    """The URL of the proxy for each protocol, with credentials. It is "" if the protocol has no proxy."""
+    """The URL of the proxy for each protocol. It is "" if the protocol has no proxy."""
 
     http: str
     https: str
@@ -23,12 +24,23 @@ def make_urls(proxy: Proxy) -> ProxyUrls:
     return ProxyUrls(with_login(proxy, proxy.http), with_login(proxy, proxy.https), with_login(proxy, proxy.ftp))
 
 
+def make_public_urls(proxy: Proxy) -> ProxyUrls:
+    """Return the URLs for a file that every account can read. They have credentials only if everyone gets those."""
+    if proxy.has_private_login:
+        return ProxyUrls(str(proxy.http or ""), str(proxy.https or ""), str(proxy.ftp or ""))
+    return make_urls(proxy)
+
+
 def with_login(proxy: Proxy, url: ProxyUrl | None) -> str:
     """Return `url` with the proxy's user name and password in it, or "" if `url` is None."""
     if url is None or not proxy.username:
         return str(url or "")
     secret = f":{percent(proxy.password.reveal())}" if proxy.password else ""
     return f"{url.scheme}://{percent(proxy.username)}{secret}@{endpoint(url.host, url.port)}/"
+
+
+def remove_login(url: str) -> str:
+    return re.sub(r"//.*@", "//", url)
 
 
 def extract_server(address: str) -> str:

@@ -16,6 +16,8 @@ find_agent() {
 	[ -r "/proc/${agent:-0}/environ" ]
 }
 
+agent_hides_login() { grep -qz '^MESOSCTL_PRIVATE_PROXY_LOGIN=.' "/proc/$agent/environ"; }
+
 agent_proxy() { proxy_variables <"/proc/$agent/environ"; }
 
 # proxy_of_file PATH: prints the proxy's variables that a shell gets from reading the file.

@@ -1,5 +1,8 @@
 """Writes the file from which the Mesos agent gets its proxy variables. Its fetcher and command tasks inherit them.
 
+The variables always have the credentials, which the fetcher of any Mesos needs. The file also tells the bundled agent
+whether to keep the credentials from tasks (see `runtime/agent/proxy_login.py`).
+
 The agent has a file of its own, because configuration managers often purge /etc/profile.d. Where this file does not
 exist, the agent's launcher reads /etc/profile.d/proxy.sh instead. So an operator who has turned off
 `proxy.tools.profile`, and maintains that file by other means, still gives the agent a proxy.
@@ -34,8 +37,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @once_per_cluster
 def _render_variables(cluster: Cluster, own_names: tuple[str, ...]) -> str:
-    urls = proxy_url.make_urls(cluster.proxy)
-    return render(AGENT_PROXY_FILE, urls, no_proxy=no_proxy.format_for_environment(cluster, own_names))
+    return render(
+        AGENT_PROXY_FILE,
+        proxy_url.make_urls(cluster.proxy),
+        no_proxy=no_proxy.format_for_environment(cluster, own_names),
+        hides_login=cluster.proxy.hides_login_from_tasks,
+    )
 
 
 # `proxy show` reads these variables from the running agent, in `proxy_processes.py`. So this entry has no reader.

@@ -7,7 +7,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Brief, Purpose, Topic
 from mesosctl.resources.purposes import with_purpose
-from mesosctl.resources.types import Resource
+from mesosctl.resources.types import Block, File, Resource
 from mesosctl.tasks.proxy import agent, agent_environment, ca, docker, shells
 from mesosctl.tasks.proxy.overrides.commands import build_edit_commands, build_reset_commands
 from mesosctl.tasks.proxy.tools import users, wget
@@ -23,15 +23,27 @@ TOOLS = tuple(dict.fromkeys((*_FIRST_CHAPTERS_OF_GUIDE, *FILE_TOOLS, agent_envir
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a host's resources for the proxy: its CA, the edits of older settings, and every tool's files."""
     desired = [*ca.resources(cluster, host, facts), *build_edit_commands(cluster, host, facts)]
+
+    # The tools' files refer to the login files, which also mark the homes that have credentials. So the login files are
+    # written first, and removed last.
+    login_files = _describe("users with credentials", users.build_login_files(cluster, host, facts))
+    written = [file for file in login_files if isinstance(file, File | Block) and file.content]
+    desired += written
     for tool in TOOLS:
-        action, name = "configure the proxy for", tool.title or tool.switch
-        purpose = Purpose(
-            Topic.SYSTEM,
-            action,
-            "remove the proxy settings of",
-            subject=name,
-            brief=Brief(action, name),
-            covers_own_files=True,
-        )
-        desired += with_purpose(purpose, tool.resources(cluster, host, facts))
+        desired += _describe(tool.title or tool.switch, tool.resources(cluster, host, facts))
+    desired += [file for file in login_files if file not in written]
     return [*desired, *build_reset_commands(cluster, facts), *users.missing_user_notes(cluster, facts)]
+
+
+def _describe(name: str, files: list[Resource]) -> list[Resource]:
+    """Return the resources with the words that a plan uses for them."""
+    action = "configure the proxy for"
+    purpose = Purpose(
+        Topic.SYSTEM,
+        action,
+        "remove the proxy settings of",
+        subject=name,
+        brief=Brief(action, name),
+        covers_own_files=True,
+    )
+    return with_purpose(purpose, files)

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.facts.proxy import DOCKER_LOGIN_FILE, ProxyFiles
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.shared_files import DAEMON_JSON
@@ -44,8 +44,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     files = [*former_files.surround_with_copy(drop_in, facts), *_build_environment_blocks(cluster, facts, is_on=is_on)]
 
     desired: list[Resource] = []
+    login = _render_login(cluster) if isinstance(drop_in, File) and cluster.proxy.has_private_login else ""
+    if login:
+        desired.append(File(path=DOCKER_LOGIN_FILE, content=login, mode="0600", notify=drop_in.notify))
+    elif DOCKER_LOGIN_FILE in facts.ownership.paths:
+        desired.append(FileReverted(path=DOCKER_LOGIN_FILE, notify=drop_in.notify))
+
+    has_new_login = login != facts.proxy_files.docker.get(DOCKER_LOGIN_FILE, "")
     for file in files:
-        desired += _postpone_restart_for_nodes(cluster, facts, file)
+        desired += [file] if has_new_login else _postpone_restart_for_nodes(cluster, facts, file)
     desired = list(dict.fromkeys(desired))  # both files may have added the same note
 
     # Docker reads the proxy only when it starts. On a host that is no longer an agent, a running Docker is also
@@ -122,10 +129,16 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
 def _render_drop_in(cluster: Cluster, own_names: tuple[str, ...]) -> str:
     return render(
         DROP_IN,
-        proxy_url.make_urls(cluster.proxy),
+        proxy_url.make_public_urls(cluster.proxy),
+        login_file=DOCKER_LOGIN_FILE if cluster.proxy.has_private_login else "",
         no_proxy=no_proxy.format_for_docker(cluster, own_names),
         node_count=len(no_proxy.list_added_for_docker(cluster, own_names)),
     )
+
+
+def _render_login(cluster: Cluster) -> str:
+    """Return the file with the credentials. It is separate, because systemd shows a drop-in's variables to everyone."""
+    return render(DOCKER_LOGIN_FILE, proxy_url.make_urls(cluster.proxy))
 
 
 @once_per_cluster
@@ -211,7 +224,6 @@ TOOL = ProxyTool(
     title="Docker",
     role=Role.AGENT,
     resources=resources,
-    files_exposing_credentials="`systemctl show docker`",
     readers=(
         SettingsReader(
             name="docker",

@@ -22,7 +22,10 @@ POSTPONEMENT_MESSAGE = "Docker is not restarted: the change to the nodes in its 
 
 _NO_PROXY_VALUE = re.compile(r"""^[^#\n]*\bNO_PROXY=["']?([^"'\s]*)""", re.MULTILINE)
 _NODE_COUNT_COMMENT = re.compile(r"^# Nodes at the end of NO_PROXY: (\d+)\.", re.MULTILINE)
-_OWN_LINE = re.compile(r'^(?:(?:export |Environment="?)?(?:https?|no)_proxy=|# Nodes at the end).*\n', re.I | re.M)
+_OWN_LINE = re.compile(
+    r'^(?:(?:export |Environment="?)?(?:https?|no)_proxy=|EnvironmentFile=-/etc/mesosctl|# Nodes at the end).*\n',
+    re.IGNORECASE | re.MULTILINE,
+)
 
 
 def select_own_lines(text: str) -> str:

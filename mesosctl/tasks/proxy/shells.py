@@ -6,6 +6,8 @@ variables. `init --from` reads the proxy of a host that was set up by hand. `TOO
 """
 
 from mesosctl.facts import Facts
+from mesosctl.facts.accounts import USER_LOGIN_FILE
+from mesosctl.facts.proxy import LOGIN_FILE
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File, FileReverted, Resource
@@ -41,7 +43,11 @@ def _build_profile(cluster: Cluster, host: Host, facts: Facts) -> File | FileRev
 @once_per_cluster
 def _render_profile(cluster: Cluster, own_names: tuple[str, ...]) -> str:
     return render(
-        PROFILE, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster, own_names)
+        PROFILE,
+        proxy_url.make_public_urls(cluster.proxy),
+        no_proxy=no_proxy.format_for_environment(cluster, own_names),
+        login_file=LOGIN_FILE if cluster.proxy.has_private_login else "",
+        user_login_file=USER_LOGIN_FILE,
     )
 
 
@@ -85,7 +91,6 @@ TOOL = ProxyTool(
     switch="profile",
     title="login shells",
     resources=resources,
-    files_exposing_credentials=PROFILE,
     readers=(
         SettingsReader(
             name="profile", position=10, script=_SHOW_SCRIPT, list_declared=list_variables, is_always_installed=True

@@ -36,6 +36,11 @@ ROOT_ONLY_FILES = (
 )
 """Files with proxy settings that only root's programs read. No other user needs access to these files."""
 
+FILES_OF_TOOLS = (
+    *("/etc/mesosctl-proxy.sh", "/etc/mesosctl-docker-proxy.env", "/etc/mesos-agent-proxy.sh"),
+    *("/etc/profile.d/proxy.sh", "/etc/wgetrc", "/etc/wget2rc", "/etc/gitconfig", "/etc/dnf/dnf.conf", "/etc/yum.conf"),
+)
+"""Files that other accounts may read only without the password, unless `proxy.credentials_for` is `everyone`."""
 
 URL_CREDENTIALS = re.compile(r"//[^/@]*@")
 """Matches the credentials in a URL."""
@@ -112,9 +117,10 @@ def get_credentials(cluster: Cluster) -> tuple[str, str]:
     return proxy.username or "", reveal_password(proxy.password) if proxy.password else ""
 
 
-def list_proxy_users(host: Host, cluster: Cluster) -> list[UserAccount]:
+def list_proxy_users(host: Host, cluster: Cluster, *, with_root: bool = False) -> list[UserAccount]:
     """Return the accounts of the users in `proxy.users`, leaving out users that the host does not have."""
-    accounts = (look_up_account(host, name) for name in cluster.proxy.users)
+    names = dict.fromkeys(("root", *cluster.proxy.users) if with_root else cluster.proxy.users)
+    accounts = (look_up_account(host, name) for name in names)
     return [account for account in accounts if account]
 
 
@@ -205,8 +211,10 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """wget uses the proxy for all users, and connects to the cluster's hosts directly"""
     assert_not_overridden(host, node, cluster, "wget")
 
-    texts = {"/etc/wgetrc": host.check_output("cat /etc/wgetrc")}
-    for user in list_proxy_users(host, cluster):
+    # With private credentials, the other accounts get the proxy from their variables.
+    is_private = cluster.proxy.has_private_login
+    texts = {} if is_private else {"/etc/wgetrc": host.check_output("cat /etc/wgetrc")}
+    for user in list_proxy_users(host, cluster, with_root=is_private):
         texts[f"{user.home}/.wgetrc"] = read_as_owner(host, user, ".wgetrc")
 
     for path, text in texts.items():
@@ -266,6 +274,13 @@ def test_password_is_kept(host: Host, cluster: Cluster) -> None:
 
     modes = {path: host.check_output("stat -c %%a %s", path) for path in files_with_proxy}
     readable_by_others = [path for path, mode in modes.items() if int(mode, 8) & 0o077]
+    if cluster.proxy.has_private_login:
+        # In the files of all accounts, a URL with a password or a setting for one gives it away.
+        credentials = "^[^#]*(://[^/@ ]*:[^/@ ]*@|proxy.password *=)"
+        files = " ".join(FILES_OF_TOOLS)
+        readable_by_others += host.run(
+            f"find -L {files} -perm /044 -exec grep -lE '{credentials}' {{}} + 2>/dev/null"
+        ).stdout.splitlines()
     assert not readable_by_others, f"others read {', '.join(readable_by_others)}"
 
 
@@ -294,6 +309,13 @@ def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
                 )
 
 
+def assert_git_login(host: Host, cluster: Cluster, command: str) -> None:
+    """Fail unless the command prints the inventory's credentials, in the format of git's credential helpers."""
+    answer = parse_variables(host.run(f"env -i PATH=/usr/bin:/bin:/usr/local/bin sh -c {shlex.quote(command)}").stdout)
+    is_declared = (answer.get("username"), answer.get("password")) == get_credentials(cluster)
+    assert is_declared, "git has a different login for the proxy, or none"
+
+
 @check(when=configures_tool("git"))
 def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """git uses the proxy for http and https"""
@@ -305,6 +327,8 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     declared = cluster.proxy.https or cluster.proxy.http
     if not declared:
         pytest.skip("the inventory has a proxy only for ftp")
+    if cluster.proxy.has_private_login and host.exists("yum") and not host.exists("dnf"):
+        pytest.skip("this system's git gets the proxy from its variables")
     actual_urls = {
         scheme: host.run(
             "HOME=/root git config --get-urlmatch http.proxy %s", f"{scheme}://outside.invalid/"
@@ -312,6 +336,10 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
         for scheme in ("http", "https")
     }
     for_git = replace(cluster.proxy, http=declared, https=declared, ftp=None)
+    if for_git.has_private_login:
+        # The address has a placeholder for the user, so that git asks its credential helper.
+        assert_git_login(host, cluster, f"echo url={declared} | GIT_TERMINAL_PROMPT=0 git credential fill")
+        for_git = replace(for_git, username="gitproxy", password=None)
     assert_proxy_urls(actual_urls, replace(cluster, proxy=for_git))
 
 
@@ -325,9 +353,8 @@ def test_git_protocol(host: Host, cluster: Cluster) -> None:
 
     configured = host.run("sed -n 's/^[[:space:]]*gitProxy *= *//p' /etc/gitconfig").stdout.replace('"', "").split("\n")
     assert "/usr/bin/gitproxy" in configured, "git is not configured to use it"
-    if cluster.proxy.username:
-        credentials = host.check_output("cat /etc/gitproxy.auth")
-        assert credentials == ":".join(get_credentials(cluster)), "gitproxy has a different login"
+    if cluster.proxy.username and (url := cluster.proxy.http or cluster.proxy.https):
+        assert_git_login(host, cluster, f"echo host={bracket_ipv6(url.host)}:{url.port} | /usr/bin/gitproxy-login get")
 
 
 @check(when=configures_tool("packages"))

@@ -54,6 +54,16 @@ argument_specs:
                 type: str
                 description: 'Password at the proxy. A secret: take it from a vault, or write C(env:NAME)
                   or C(file:PATH).'
+              credentials_for:
+                type: str
+                description: 'Who gets the user name and password. users: root, the SSH user, C(proxy.users),
+                  the package manager, Docker''s engine and the agents'' downloads. tasks: also the tasks
+                  without an image. everyone: every account.'
+                choices:
+                  - users
+                  - tasks
+                  - everyone
+                default: users
               ca:
                 type: str
                 description: 'The CA certificate of a proxy that intercepts TLS. mesosctl makes the hosts
@@ -126,7 +136,8 @@ argument_specs:
                     default: false
               users:
                 type: list
-                description: Users whose own files (~/.wgetrc, ~/.m2/settings.xml) are written.
+                description: Users who get the proxy's credentials, and whose own files (~/.wgetrc, ~/.m2/settings.xml)
+                  are written.
                 default:
                   - root
           no_proxy:

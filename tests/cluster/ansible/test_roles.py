@@ -89,7 +89,6 @@ def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: 
         playbook = ["ansible-playbook", "-i", str(own), "site.yml", "--tags"]
 
         screen = " ".join(run([*playbook, "ssh_keys,proxy"], ROLES, environment).split())
-        assert "every user of the hosts can read the proxy's credentials" in screen
         assert f"Mesos at https://{site.lab.hosts[0].address}:5050/ as operator" in screen
         assert "s3cret" not in screen
         trusted = site.sh("h1", f"ssh -o BatchMode=yes {site.lab.hosts[1].address} ls /etc/ssl/certs")

@@ -64,7 +64,7 @@ def drop_in(name: str, setting: str) -> dict[str, str]:
 
 ANY = [
     Break("test_operator_key", **edit("/root/.ssh/authorized_keys", "/BEGIN mesosctl operator/,/END/d")),
-    Break("test_login_shell", **edit("/etc/profile.d/proxy.sh", "s/^export https_proxy=/export nothing=/")),
+    Break("test_login_shell", **edit("/etc/profile.d/proxy.sh", "s/^if /unset https_proxy # if /")),
     Break("test_login_shell_direct", **edit("/etc/profile.d/proxy.sh", "/^export no_proxy=/s/,h5,/,/")),
     Break("test_wget_proxy", **edit("/etc/wgetrc", "s/^use_proxy = on/use_proxy = off/")),
     Break("test_maven_proxy", **edit("/root/.m2/settings.xml", "s/3128/3129/")),

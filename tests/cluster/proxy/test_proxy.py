@@ -1,5 +1,6 @@
 """Real tools on a real host and a real proxy: what goes through it, with which password, and what goes directly."""
 
+import re
 import shlex
 import subprocess
 from collections.abc import Iterator
@@ -153,6 +154,24 @@ def test_wget_without_a_login_shell(told: Cluster, site: Site, user: str) -> Non
         site.serve(token, "file")
         assert told.sh("h1", f"runuser -u {user} -- wget -q -t 1 -O- http://{target}/{token}") == "content\n"
         assert site.way(token) == way, target
+
+
+def test_other_accounts_find_the_password_nowhere(told: Cluster) -> None:
+    look = "grep -rsa '' /etc /usr/bin/gitproxy* /proc/[0-9]*/environ; systemctl show docker mesos-agent; sh -lc env"
+    seen = told.sh("h1", f"runuser -u nobody -- sh -c {shlex.quote(look)} | grep -a -i -e proxy -e p@ss -e p%40ss")
+    assert "http_proxy=http://" in seen
+    assert not re.findall(r".*p(?:@|%+40)ss.*", seen)
+
+
+def test_git_of_a_unit_and_of_the_ssh_user(told: Cluster, site: Site) -> None:
+    site.serve("git-without-shell", "repo.git")
+    for runner in ("systemd-run --pipe --quiet", "runuser -u ops --"):
+        for url in (
+            f"http://{site.outside}:{site.web_port}/git-without-shell",
+            f"git://{site.outside}:{site.git_port}/repo.git",
+        ):
+            assert "refs/heads/main" in told.sh("h1", f"cd /; {runner} git ls-remote {url}")
+    assert site.way("git-without-shell") == "proxy"
 
 
 def test_git_over_http(told: Cluster, site: Site) -> None:

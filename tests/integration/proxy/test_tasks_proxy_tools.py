@@ -3,25 +3,26 @@ and with which credentials, and a server beside it sees who comes directly."""
 
 import base64
 import os
+import re
 import shutil
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import Facts, make_typical_facts
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File
 from mesosctl.tasks.proxy import configuration as proxy
 from mesosctl.tasks.proxy.tools import maven_settings
 
 USER = "ann o'hara"
-PASSWORD = "p@/%&<'\"$ \\#;`!=,|{x}:"  # socat 1.7 encodes other than ASCII letters wrongly
+PASSWORD = "p@/%&<'\"$ \\#;`!=,|{x}:"  # Maven encodes other than ASCII letters wrongly
 ELSEWHERE = "elsewhere.invalid"
 
 
@@ -101,12 +102,7 @@ class Bench:
 
 
 @pytest.fixture
-def facts() -> Facts:
-    return make_typical_facts("debian")
-
-
-@pytest.fixture
-def bench(tmp_path: Path, facts: Facts) -> Iterator[Bench]:
+def bench(tmp_path: Path) -> Iterator[Bench]:
     through, through_http = serve(demand=True)
     direct, direct_http = serve(demand=False)
     url = ProxyUrl("http", "127.0.0.1", through.port)
@@ -123,12 +119,12 @@ def bench(tmp_path: Path, facts: Facts) -> Iterator[Bench]:
             no_proxy=NoProxy(hosts=("localhost",)),
         ),
     )
-    for resource in proxy.resources(cluster, cluster.hosts[0], facts):
+    for resource in proxy.resources(cluster, cluster.hosts[0], make_typical_facts("debian")):
         if isinstance(resource, File | Block) and resource.content:
             path = tmp_path / resource.path.lstrip("/")
             path.parent.mkdir(parents=True, exist_ok=True)
             content = resource.content
-            for moved in ("/usr/bin/gitproxy", "/etc/gitproxy.auth"):
+            for moved in ("/usr/bin/gitproxy", "/etc/mesosctl-proxy.sh"):
                 content = content.replace(moved, f"{tmp_path}{moved}")
             path.write_text(content)
             path.chmod(0o755)
@@ -160,10 +156,8 @@ def test_python_in_a_login_shell(bench: Bench) -> None:
     bench.went_direct()
 
 
-@pytest.mark.parametrize("path", ["etc/wgetrc", "root/.wgetrc"])
-def test_wget(bench: Bench, path: str) -> None:
-    wget = need("wget")
-    settings = str(bench.files / f"{path}")
+def test_wget(bench: Bench) -> None:
+    wget, settings = need("wget"), str(bench.files / "root/.wgetrc")
     bench.run(wget, "-q", "-t1", "-O-", f"http://{ELSEWHERE}/a", WGETRC=settings)
     bench.went_through(("GET", f"http://{ELSEWHERE}/a"))
     bench.run(wget, "-q", "-t1", "-O-", bench.url, WGETRC=settings)
@@ -190,22 +184,32 @@ def test_git_protocol(bench: Bench) -> None:
     assert bench.proxy.seen == []
 
 
-@pytest.mark.parametrize(
-    "facts", [replace(make_typical_facts("redhat"), os_id="centos", os_version="7")], ids=["centos7"]
-)
-def test_git_protocol_logs_in_with_a_socat_that_reads_no_file(bench: Bench, tmp_path: Path) -> None:
-    """CentOS 7 has socat 1.7.3.2. This machine's stands in for it, without the option that 1.7.4 added."""
-    socat, old = need("socat"), tmp_path / "old" / "socat"
-    old.parent.mkdir()
-    old.write_text(
-        "#!/bin/sh\n"
-        f"case $* in -hh) {socat} -hh | grep -v authorization-file; exit ;; *authorization-file*) exit 1 ;; esac\n"
-        f'exec {socat} "$@"\n'
-    )
-    old.chmod(0o755)
-    settings = {"GIT_CONFIG_SYSTEM": str(bench.files / "etc/gitconfig"), "PATH": f"{old.parent}:{os.environ['PATH']}"}
-    bench.run(need("git"), "ls-remote", f"git://{ELSEWHERE}/r.git", **settings)
-    bench.went_through(("CONNECT", f"{ELSEWHERE}:9418"))
+def test_another_account_logs_in_only_with_its_own_variables(bench: Bench) -> None:
+    """This is also how a task that has the credentials keeps the proxy, when the files lose them."""
+    login_file = bench.files / "etc/mesosctl-proxy.sh"
+    url = re.findall(r"http://[^\s']+", login_file.read_text())[0]
+    login_file.unlink()
+    files = {"GIT_CONFIG_SYSTEM": str(bench.files / "etc/gitconfig"), "WGETRC": str(bench.files / "etc/wgetrc")}
+    commands = {
+        f"{need('wget')} -q -t1 -O- http://{ELSEWHERE}/a": ("GET", f"http://{ELSEWHERE}/a"),
+        f"{need('curl')} -s http://{ELSEWHERE}/b": ("GET", f"http://{ELSEWHERE}/b"),
+        f"{need('git')} ls-remote http://{ELSEWHERE}/r": (
+            "GET",
+            f"http://{ELSEWHERE}/r/info/refs?service=git-upload-pack",
+        ),
+        f"git ls-remote git://{ELSEWHERE}/r": ("CONNECT", f"{ELSEWHERE}:9418"),
+    }
+    need("socat")
+
+    for command in commands:
+        bench.run("sh", "-c", f". {bench.files}/etc/profile.d/proxy.sh; {command}", **files)
+    assert f"{USER}:{PASSWORD}" not in bench.proxy.credentials
+    bench.proxy.seen.clear()
+    bench.proxy.credentials.clear()
+
+    for command, request in commands.items():
+        bench.run("sh", "-c", f". {bench.files}/etc/profile.d/proxy.sh; {command}", http_proxy=url, **files)
+        bench.went_through(request)
 
 
 def test_apt(bench: Bench, tmp_path: Path) -> None:

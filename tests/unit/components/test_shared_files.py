@@ -28,9 +28,9 @@ from tests.unit.components.made_up import KEYS, facts_of
 ROOT = Path(__file__).parents[3]
 PAGE = ROOT / "docs/reference/shared-files.md"
 OWN_FILES = (
-    *("/etc/systemd/system/*.service", "/etc/init.d/*", "/etc/mesos*", "/etc/zookeeper/*", "/etc/gitproxy.auth"),
-    *("/usr/bin/gitproxy", "/usr/local/bin/*", "/usr/local/sbin/*", "/usr/local/etc/mesos/*", "/usr/local/lib/*"),
-    *("/usr/local/marathon*", "/opt/*", "/var/lib/*", "~/.ssh/*_mesosctl"),
+    *("/etc/systemd/system/*.service", "/etc/init.d/*", "/etc/mesos*", "/etc/zookeeper/*"),
+    *("/usr/bin/gitproxy*", "/usr/local/bin/*", "/usr/local/sbin/*", "/usr/local/etc/mesos/*", "/usr/local/lib/*"),
+    *("/usr/local/marathon*", "/opt/*", "/var/lib/*", "~/.ssh/*_mesosctl", "~/.mesosctl-proxy.sh"),
 )
 """Where the files lie that belong to the cluster alone. A file anywhere else needs a row in the table."""
 HOSTS = [
@@ -43,6 +43,7 @@ HOSTS = [
         ("redhat", {"package_manager": "yum"}),
     )
 ]
+LOGIN = ("proxy.username: anna", "proxy.password: env:PROXY_PASSWORD")
 EVERYTHING = """
 name: everything
 secure: false
@@ -127,24 +128,29 @@ def test_each_key_stops_the_writes_to_its_files(written_paths):
 @pytest.fixture
 def cluster_with_password(monkeypatch):
     monkeypatch.setenv("PROXY_PASSWORD", "open-sesame")
-    return read_cluster("proxy.username: anna", "proxy.password: env:PROXY_PASSWORD")
+    return read_cluster(*LOGIN)
 
 
-def test_each_tool_declares_the_files_that_show_the_password_to_every_user(cluster_with_password):
-    cluster, exposed = cluster_with_password, {}
-    for tool in TOOLS:
-        for item in (item for facts in HOSTS for item in tool.resources(cluster, cluster.hosts[0], facts)):
-            if isinstance(item, File | Block) and "open-sesame" in item.content and int(item.mode, 8) & 0o004:
-                exposed[item.path] = tool.files_exposing_credentials
+@pytest.mark.parametrize("audience", ["users", "tasks", "everyone"])
+def test_other_accounts_can_read_the_password_only_if_the_inventory_says_so(cluster_with_password, audience):
+    cluster = read_cluster(*LOGIN, f"proxy.credentials_for: {audience}")
+    files = [
+        item for item in list_resources(cluster) if isinstance(item, File | Block) and "open-sesame" in item.content
+    ]
+    # systemd shows the variables of a unit to every account, whatever the file's mode.
+    exposed = {file.path for file in files if int(file.mode, 8) & 0o004 or file.path.startswith("/etc/systemd/")}
 
-    assert "/etc/gitconfig" in exposed
-    assert {path: declared for path, declared in exposed.items() if Path(path).name not in declared} == {}
+    if audience == "everyone":
+        assert {"/etc/profile.d/proxy.sh", "/etc/wgetrc", "/etc/gitconfig"} <= exposed
+    else:
+        assert exposed == set()
 
 
 def test_the_hosts_recognize_every_line_that_mesosctl_writes(cluster_with_password):
     """Any other line would pass for the site's, and would never be removed."""
     script = read_script("resources/site_lines.sh") + 'if find_own_lines "$0"; then select_lines own; else cat; fi'
     clusters = (cluster_with_password, read_cluster("proxy.tools.profile: false"))
+    clusters += (read_cluster(*LOGIN, "proxy.credentials_for: everyone"),)
     files = [item for cluster in clusters for item in list_resources(cluster) if isinstance(item, File | Block)]
 
     for path, content in {(file.path, file.content) for file in files if not matches(file.path, OWN_FILES)}:

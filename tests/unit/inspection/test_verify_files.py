@@ -123,7 +123,7 @@ def test_an_unfinished_upgrade_is_not_compared(installed):
 
 def test_without_the_proxys_password_the_other_files_are_compared(installed, monkeypatch):
     monkeypatch.delenv("PROXY_PASSWORD")
-    edit(installed["a1"], DROP_IN)
+    edit(installed["a1"], "file /etc/mesosctl-docker-proxy.env")
     edit(installed["m1"], GITPROXY)
 
     comparisons = compare()

@@ -45,7 +45,7 @@ def team(tmp_path, monkeypatch):
 
 def set_up_as_earlier_release(team, text, edition):
     """Leave on the hosts what 0.12.0 did for this inventory."""
-    values = ((old.key, old.value) for old in OLD_DEFAULTS if edition < old.edition and "ingress" not in old.key)
+    values = ((old.key, old.value) for old in OLD_DEFAULTS if edition < (old.edition or 0) and "ingress" not in old.key)
     kept = old_defaults.nest_values(pair for pair in values if not edition or "flags" not in pair[0])
     team.anna.check_out(yaml.safe_dump({**yaml.safe_load(text), **kept, "defaults": 3}, sort_keys=False))
     with pytest.MonkeyPatch.context() as patch:

@@ -78,7 +78,7 @@ def test_a_typed_password_reaches_the_hosts_and_no_local_file(cli, hosts, operat
 
     printed = cli(command)
 
-    assert f"anna:{PASSWORD}@proxy" in hosts["a1"].resources["file /etc/profile.d/proxy.sh"].content
+    assert f"anna:{PASSWORD}@proxy" in hosts["a1"].resources["file /etc/mesosctl-proxy.sh"].content
     assert FILE.read_text() == INVENTORY + LONG
     assert PASSWORD not in printed.out + printed.err
     assert not [path for path in Path().rglob("*") if path.is_file() and PASSWORD.encode() in path.read_bytes()]

@@ -127,4 +127,4 @@ def test_a_password_that_the_inventory_no_longer_names_is_not_shown(
                 shown = guessing(resource.content)
                 assert knowing(shown) == shown, resource.id
                 masked += [resource.path] if shown != resource.content else []
-    assert ("/etc/profile.d/proxy.sh" in masked) is (case == "guide")
+    assert ("/etc/mesosctl-proxy.sh" in masked) is (case == "guide")

@@ -79,10 +79,32 @@ def find_overrides(cluster: Cluster, host: Host, file: CandidateFile) -> Iterato
     noted = _match_noted_values(file)
     for setting in KINDS[file.kinds[0]].find_settings(file.text):
         declared = get_declared_value(cluster.proxy, setting.subject)
-        is_unset = setting.remedy is Remedy.EMPTY and not setting.value
-        if declared and not is_unset and not is_same_address(setting.value, declared):
-            line = find_line(file.text, setting.key_span[0])
-            yield Override(setting=setting, line=line, declared=declared, is_ours=setting in noted)
+        is_ours, is_unset = setting in noted, setting.remedy is Remedy.EMPTY and not setting.value
+        if not declared or is_unset:
+            continue
+
+        line = find_line(file.text, setting.key_span[0])
+        override = Override(setting=setting, line=line, declared=declared, is_ours=is_ours)
+        is_sites_copy = not is_ours and is_same_address(setting.value, declared)
+        if _would_expose_login(cluster, file) and not is_sites_copy:
+            override = _without_login(file, override)
+        if not is_same_address(setting.value, override.declared):
+            yield override
+
+
+def _would_expose_login(cluster: Cluster, file: CandidateFile) -> bool:
+    """Return whether there are private credentials, and the file is outside the homes."""
+    return cluster.proxy.has_private_login and not file.path.startswith("/root/") and file.access is not Access.FOREIGN
+
+
+def _without_login(file: CandidateFile, override: Override) -> Override:
+    """Return the override so that its remedy writes no credentials."""
+    if file.kinds[0] == "shell-rc":
+        # A bare address would replace the credentials that root's login shell has got before it reads this file.
+        return replace(override, setting=replace(override.setting, remedy=Remedy.RENAME))
+    if _choose_remedy(file, override) is Remedy.REPLACE:
+        return replace(override, declared=proxy_url.remove_login(override.declared))
+    return override
 
 
 def explain_obstacle(cluster: Cluster, file: CandidateFile) -> str:
@@ -107,7 +129,11 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
         return FileEdit(file=file, changes=(), note=file.note)
 
     if may_disable and _is_shared_with_docker(file) and _MARKER.search(file.text):
-        return _replace_disabled_values(cluster, host, file)
+        # Another service reads this file, which was disabled for Docker, and must get the proxy back.
+        return _plan_afresh(cluster, host, file, replace(file, text=remove_markers(file.text)))
+    has_our_url = any(setting.subject != BYPASS_LIST for setting in _match_noted_values(file))
+    if has_our_url and file.kinds[0] == "shell-rc" and _would_expose_login(cluster, file):
+        return _plan_afresh(cluster, host, file, replace(file, text=read_original_text(file), note=None))
 
     changes = []
     values = _match_noted_values(file)
@@ -139,9 +165,9 @@ def plan_edit(cluster: Cluster, host: Host, file: CandidateFile, *, may_disable:
     return FileEdit(file=file, changes=tuple(changes), note=note)
 
 
-def _replace_disabled_values(cluster: Cluster, host: Host, file: CandidateFile) -> FileEdit:
-    """Return the edit that gives the proxy back to a service which reads a file that was disabled for Docker."""
-    edit = plan_edit(cluster, host, replace(file, text=remove_markers(file.text)), may_disable=True)
+def _plan_afresh(cluster: Cluster, host: Host, file: CandidateFile, unedited: CandidateFile) -> FileEdit:
+    """Return the edit that replaces an earlier one, which needs another remedy now. `unedited` lacks that edit."""
+    edit = plan_edit(cluster, host, unedited, may_disable=True)
     line = min((change.line for change in edit.changes), default=1)
     change = Change(action=Action.REPLACE, line=line, span=(0, len(file.text)), text=edit.text)
     return FileEdit(file=file, changes=(change,), note=edit.note)

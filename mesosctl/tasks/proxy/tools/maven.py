@@ -174,6 +174,16 @@ def _merge_our_proxies(cluster: Cluster, existing: str, own_names: tuple[str, ..
     return maven_settings.deactivate_others(merged, _list_protocols(cluster)) if may_disable else merged
 
 
+def _find_login_warnings(cluster: Cluster) -> list[str]:
+    """Return a warning if Maven would garble the proxy's credentials. settings.xml has no escape for either case."""
+    login = proxy_url.format_login(cluster.proxy)
+    if not login.isascii():
+        return ["Maven garbles credentials with non-ASCII characters, so the proxy will refuse it; choose others"]
+    if re.search(r"\$\{.+\}", login):
+        return ["Maven takes ${…} in credentials for a variable, so the proxy may refuse it; choose another password"]
+    return []
+
+
 def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects Maven to have, by key."""
     settings = {}
@@ -256,6 +266,8 @@ TOOL = ProxyTool(
     switch="maven",
     title="Maven",
     resources=resources,
+    supports_tls_proxy=False,
+    find_warnings=_find_login_warnings,
     readers=(
         SettingsReader(
             name="maven",

@@ -42,7 +42,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if facts.package_manager == "apt":
         return [_build_apt_file(cluster, facts)]
     if facts.package_manager in DNF_CONF:
-        return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=render_dnf_conf(cluster))]
+        # dnf reads its proxy from this file only, so private credentials close the whole file to other accounts.
+        mode = "0600" if cluster.proxy.has_private_login else "0644"
+        return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=render_dnf_conf(cluster), mode=mode)]
     return []
 
 
@@ -211,7 +213,6 @@ TOOL = ProxyTool(
     switch="packages",
     title="the package manager",
     resources=resources,
-    files_exposing_credentials="dnf.conf or yum.conf (RHEL family)",
     readers=(
         SettingsReader(
             name="apt",

@@ -3,8 +3,7 @@
 `proxy/configuration.py` lists all descriptions. Each of these commands uses one part of a description:
 
     bootstrap, proxy set, proxy unset    ProxyTool.resources           writes the tool's settings
-    check, render                        ProxyTool.files_exposing_credentials    warns of readable credentials
-                                         ProxyTool.find_warnings       warns of settings that cannot work
+    check, render                        ProxyTool.find_warnings       warns of settings that cannot work
     proxy show                           SettingsReader                reads the settings back from a host
     proxy test                           RouteProbe                    tries whether an address goes through the proxy
     init --from, proxy set               ConfigFiles                   finds the proxies that somebody else has set
@@ -207,8 +206,8 @@ class ProxyTool:
     The function is also called if the tool is switched off, or if the inventory has no proxy. It then returns a
     `FileReverted` or an empty `Block` for each file, which restores what the host had before.
     """
-    files_exposing_credentials: str = ""
-    """The tool's files that show the proxy's credentials to every user, as text for a warning."""
+    supports_tls_proxy: bool = True
+    """Whether the tool can use a proxy whose own address begins with `https://`."""
     find_warnings: Callable[[Cluster], list[str]] = lambda cluster: []
     """Returns a sentence for each setting that the tool cannot work with. It is called only if the tool is on."""
     readers: tuple[SettingsReader, ...] = ()

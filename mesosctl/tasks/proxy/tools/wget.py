@@ -13,7 +13,6 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.resources.home_files import HomeBlock
 from mesosctl.resources.types import Block, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy.tools import users
@@ -42,40 +41,42 @@ WGET2RC = "/etc/wget2rc"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return mesosctl's blocks in the files of wget, wget2 and each user. An empty block is removed from its file."""
-    is_on = cluster.proxy.configured and cluster.proxy.tools.wget
-    own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
-    wgetrc = _render_wgetrc(cluster, own_names) if is_on else ""
-    wget2rc = _render_wget2rc(cluster, own_names) if is_on else ""
-
-    blocks: list[Resource] = [
-        Block(path=WGETRC, name="proxy", content=wgetrc),
-        Block(path=WGET2RC, name="proxy", content=wget2rc),
-    ]
-    for user in users.find_on_host(cluster, facts):
-        path = f"{user.home}/.wgetrc"
-        if user.is_root:
-            blocks.append(Block(path=path, name="proxy", content=wgetrc, mode="0600"))
-        else:
-            blocks.append(HomeBlock(path=path, name="proxy", content=wgetrc, mode="0600", writer=user))
-    return blocks
-
-
-@once_per_cluster
-def _render_wgetrc(cluster: Cluster, own_names: tuple[str, ...]) -> str:
-    return render(
-        WGETRC, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster, own_names)
-    )
-
-
-@once_per_cluster
-def _render_wget2rc(cluster: Cluster, own_names: tuple[str, ...]) -> str:
     proxy = cluster.proxy
-    username, password = proxy.username or "", proxy_url.password(proxy)
+    is_on = proxy.configured and proxy.tools.wget
+    own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
+    wgetrc = _render_wgetrc(cluster, own_names, with_urls=True) if is_on else ""
+    wget2rc = _render_wget2rc(cluster, own_names, with_login=True) if is_on else ""
+
+    # wget prefers its files to variables. An address without credentials would therefore lock out a task that has them
+    # in its variables, so the file for all accounts then has no address.
+    is_private = is_on and proxy.has_private_login
+    public_wgetrc = _render_wgetrc(cluster, own_names, with_urls=False) if is_private else wgetrc
+    public_wget2rc = _render_wget2rc(cluster, own_names, with_login=False) if is_private else wget2rc
+
+    holders = users.find_login_holders(cluster, host, facts)
+    return [
+        *users.build_home_blocks(".wgetrc", wgetrc, [*users.find_on_host(cluster, facts), *holders], facts),
+        *users.build_home_blocks(".wget2rc", wget2rc, holders, facts),
+        Block(path=WGETRC, name="proxy", content=public_wgetrc),
+        Block(path=WGET2RC, name="proxy", content=public_wget2rc),
+    ]
+
+
+@once_per_cluster
+def _render_wgetrc(cluster: Cluster, own_names: tuple[str, ...], *, with_urls: bool) -> str:
+    urls = proxy_url.make_urls(cluster.proxy) if with_urls else proxy_url.ProxyUrls("", "", "")
+    return render(WGETRC, urls, no_proxy=no_proxy.format_for_environment(cluster, own_names))
+
+
+@once_per_cluster
+def _render_wget2rc(cluster: Cluster, own_names: tuple[str, ...], *, with_login: bool) -> str:
+    proxy = cluster.proxy
+    username, password = (proxy.username or "", proxy_url.password(proxy)) if with_login else ("", "")
 
     # wget2 can take the proxy's URLs and `no_proxy` either from its file or from the variables of login shells. The
     # variables are preferred, because wget2 prints a warning if its file sets `no_proxy`. So if the variables are
     # switched on (`tools.profile`), the file gets only the credentials, which wget2 needs in its file.
-    if proxy.tools.profile:
+    if proxy.tools.profile or not with_login:
         return render(WGET2RC, http="", https="", no_proxy="", username=username, password=password)
 
     return render(
@@ -135,10 +136,10 @@ wget_settings() {
 		;;
 	esac
 	_login=
-	if grep -qs '^http-proxy-user' /etc/wget2rc; then _login='***@'; fi
+	if grep -qs '^http-proxy-user' /etc/wget2rc "$home/.wget2rc"; then _login='***@'; fi
 	echo 'use_proxy = on'
 	as_login env | sed -n 's/^\([a-z]*_proxy\)=/\1 = /p'
-	sed -n "s|^\([a-z]*\)-proxy *= *\"\(.*\)\"\$|\1_proxy = \2|; s|= \(http.*://\)|= \1$_login|; /_proxy/p" /etc/wget2rc 2>/dev/null
+	sed -n "s|^\([a-z]*\)-proxy *= *\"\(.*\)\"\$|\1_proxy = \2|; s|= \(http.*://\)|= \1$_login|; /_proxy/p" /etc/wget2rc "$home/.wget2rc" 2>/dev/null
 }
 
 """  # noqa: E501
@@ -161,7 +162,7 @@ try_wget() {
 TOOL = ProxyTool(
     switch="wget",
     resources=resources,
-    files_exposing_credentials=f"{WGETRC}, {WGET2RC}",
+    supports_tls_proxy=False,
     readers=(
         SettingsReader(
             name="wget",

@@ -11,7 +11,7 @@ from mesosctl.facts import proxy_overrides as override_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_overrides
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
-from mesosctl.model.proxy import ProxyTools
+from mesosctl.model.proxy import Audience, ProxyTools
 from mesosctl.model.report import Status
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
@@ -25,9 +25,10 @@ END = "# END mesosctl proxy\n"
 HOST = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
 
 
-def behind(server, **tools):
+def behind(server, credentials_for=Audience.EVERYONE, **tools):
     url = ProxyUrl("http", server, 3128) if server else None
     proxy = Proxy(http=url, https=url, username="anna", password=Secret("env:P", "p@ss"), tools=ProxyTools(**tools))
+    proxy = replace(proxy, credentials_for=credentials_for)
     return Cluster(name="c", path=Path("inventory.yaml"), state_dir=Path("state"), hosts=(HOST,), proxy=proxy)
 
 

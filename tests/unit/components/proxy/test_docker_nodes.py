@@ -10,7 +10,7 @@ import pytest
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.facts.proxy import ProxyFiles
+from mesosctl.facts.proxy import DOCKER_LOGIN_FILE, ProxyFiles
 from mesosctl.inspection.proxy import proxy_settings
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.program import Mode, compile_program
@@ -52,9 +52,11 @@ def written(cluster, facts):
 
 
 def planned(cluster, facts, files):
-    return proxy_configuration.resources(
-        cluster, cluster.host("a1"), replace(facts, proxy_files=ProxyFiles(docker=files))
-    )
+    facts = replace(facts, proxy_files=ProxyFiles(docker=files))
+    resources = proxy_configuration.resources(cluster, cluster.host("a1"), facts)
+    # A file that stays as it is restarts nothing.
+    unchanged = (f"file {DOCKER_LOGIN_FILE}", files.get(DOCKER_LOGIN_FILE))
+    return [item for item in resources if (item.id, getattr(item, "content", "")) != unchanged]
 
 
 def restarts_docker(resources):
@@ -73,8 +75,8 @@ def test_other_nodes_are_written_and_wait_for_the_next_restart(facts, nodes):
     assert not restarts_docker(resources)
     assert resources.count(docker_nodes.make_postponement_note()) == 1
     assert (docker_nodes.make_systemd_reload("docker") in resources) is (facts.init == "systemd")
-    for content in written(cluster(nodes), facts).values():
-        assert {*nodes, *nodes.values()} <= set(docker_nodes.parse_no_proxy(content))
+    for path, content in written(cluster(nodes), facts).items():
+        assert path == DOCKER_LOGIN_FILE or {*nodes, *nodes.values()} <= set(docker_nodes.parse_no_proxy(content))
 
 
 @pytest.mark.parametrize("networks", [(), ("10.0.0.0/8",)], ids=["nodes listed", "nodes in a network"])
@@ -119,7 +121,8 @@ def test_any_other_change_restarts_docker_even_if_a_node_joins_too(facts, change
 
 
 def test_a_line_that_was_added_by_hand_causes_no_restart(facts):
-    files = {path: f"{content}Environment=A=b\n" for path, content in written(cluster(), facts).items()}
+    files = written(cluster(), facts)
+    files |= {path: f"{content}Environment=A=b\n" for path, content in files.items() if path != DOCKER_LOGIN_FILE}
     assert not restarts_docker(planned(cluster(OTHER_NODES["joins"]), facts, files))
 
 

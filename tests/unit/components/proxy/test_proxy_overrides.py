@@ -10,11 +10,12 @@ from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_exceptions, proxy_overrides, proxy_settings
 from mesosctl.inspection.proxy.proxy_overrides import Fixer
+from mesosctl.model.proxy import Audience
 from mesosctl.model.report import HostReport, Report, Status
 from mesosctl.operations.setup.remaining_overrides import fail_overridden_hosts
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.proxy import advice, shells
+from mesosctl.tasks.proxy import shells
 from mesosctl.tasks.proxy.overrides import commands
 from mesosctl.tasks.proxy.tools import maven_settings
 from tests.unit.components.proxy.proxy_tree import (
@@ -240,15 +241,26 @@ def test_another_programs_proxy_is_listed_and_left_alone(tree, path, text, keys)
     assert (tree.plan(), tree.find()) == ([], [])
 
 
-def test_the_password_warning_lists_the_sites_files_that_get_it(tree):
-    for path in ("/etc/bash.bashrc", "/root/.bashrc", "/etc/profile.d/zz.sh"):
-        tree.write(path, f"export http_proxy={OLD}\n")
-    tree.write("/etc/environment", "no_proxy=a\n")
-    tree.write("/etc/systemd/system.conf.d/a.conf", f"DefaultEnvironment=http_proxy={OLD}\n")
+@pytest.mark.parametrize("was_shared", [False, True])
+def test_private_credentials_stay_out_of_the_sites_public_files(tree, was_shared):
+    texts = {
+        "/etc/bash.bashrc": f"export http_proxy={OLD}\n",
+        "/root/.bashrc": f"export http_proxy={OLD}\n",
+        "/etc/environment": f"http_proxy={OLD}\n",
+        "/etc/systemd/system.conf.d/a.conf": f"DefaultEnvironment=http_proxy={OLD}\n",
+    }
+    files = {path: tree.write(path, text) for path, text in texts.items()}
+    if was_shared:
+        tree.apply()
 
-    places = "/etc/bash.bashrc, /etc/systemd/system.conf.d/a.conf, `systemctl show-environment`"
-    [general] = advice.list_login_notes(CLUSTER)
-    assert advice.list_login_notes(CLUSTER, {"h1": tree.gather()}) == [f"{general}, {places}"]
+    private = behind("new", Audience.USERS)
+    tree.apply(private, may_disable=not was_shared)
+    assert [path for path, file in files.items() if "anna" in file.read_text()] == ["/root/.bashrc"]
+    assert files["/etc/environment"].read_text() == "http_proxy=http://new:3128/\n"
+    assert (tree.plan(private), tree.find(private)) == ([], [])
+
+    tree.apply(NO_PROXY)
+    assert {path: file.read_text() for path, file in files.items()} == texts
 
 
 def list_warnings(tree, cluster=CLUSTER):

@@ -18,19 +18,22 @@ from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.proxy import DOCKER_LOGIN_FILE, LOGIN_FILE
 from mesosctl.inspection.proxy import proxy_present
 from mesosctl.inspection.proxy.proxy_exceptions import find_lost_entries
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Clusterd, MesosPackages
+from mesosctl.model.proxy import Audience
+from mesosctl.model.user_account import UserAccount
 from mesosctl.resources.types import Block, File, FileReverted, Resource, Service
 from mesosctl.runtime.agent import container_proxy
+from mesosctl.runtime.agent.proxy_login import withdraw_proxy_login
 from mesosctl.runtime.names import records
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import advice as proxy_advice
 from mesosctl.tasks.proxy import configuration as proxy
-from mesosctl.tasks.proxy import docker as docker_proxy
 from mesosctl.tasks.proxy import shells
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
 from mesosctl.tasks.proxy.tools import maven, maven_settings, package_managers
@@ -83,7 +86,9 @@ def credentials(url: str) -> tuple[str, str]:
 @pytest.mark.parametrize("shell", ["dash", "bash"])
 def test_profile_is_read_by_shells(tmp_path: Path, shell: str) -> None:
     file = tmp_path / "proxy.sh"
-    file.write_text(content(resources(cluster()), "file /etc/profile.d/proxy.sh"))
+    found = resources(cluster())
+    (tmp_path / "mesosctl-proxy.sh").write_text(content(found, f"file {LOGIN_FILE}"))
+    file.write_text(content(found, "file /etc/profile.d/proxy.sh").replace(" /etc/", f" {tmp_path}/"))
     names = ["http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "ftp_proxy", "FTP_PROXY", "no_proxy", "NO_PROXY"]
     script = f". {file} && env -0"
     environment = subprocess.run(
@@ -157,7 +162,7 @@ def test_urllib_goes_direct_where_it_should() -> None:
 @pytest.mark.needs("wget")
 def test_wget_accepts_its_file(tmp_path: Path) -> None:
     file = tmp_path / "wgetrc"
-    file.write_text(content(resources(cluster()), "block proxy in /etc/wgetrc"))
+    file.write_text(content(resources(cluster()), "block proxy in /root/.wgetrc"))
     wget = subprocess.run(["wget", "--version"], env={"WGETRC": str(file)}, capture_output=True, text=True, check=False)
     assert (wget.returncode, wget.stderr) == (0, "")
     settings = dict(line.split(" = ") for line in file.read_text().splitlines())
@@ -166,14 +171,15 @@ def test_wget_accepts_its_file(tmp_path: Path) -> None:
 
 
 def test_wget2_gets_settings_that_it_ignores_in_the_login_shell() -> None:
-    def settings(cluster: Cluster) -> dict[str, str]:
-        lines = content(resources(cluster), "block proxy in /etc/wget2rc").splitlines()
+    def settings(cluster: Cluster, path: str = "/root/.wget2rc") -> dict[str, str]:
+        lines = content(resources(cluster), f"block proxy in {path}").splitlines()
         # wget2's own rule: within quotes a backslash stands before what is meant as it is
         return {name: re.sub(r"\\(.)", r"\1", value[1:-1]) for name, value in (line.split(" = ", 1) for line in lines)}
 
     login = {"http-proxy-user": "ann o'hara", "http-proxy-password": PASSWORD}
     assert settings(cluster()) == login
-    assert settings(cluster(username=None, password=None)) == {}
+    assert settings(cluster(credentials_for=Audience.EVERYONE), "/etc/wget2rc") == login
+    assert settings(cluster(), "/etc/wget2rc") == settings(cluster(username=None, password=None), "/etc/wget2rc") == {}
     without = cluster(tools=ProxyTools(profile=False))
     addresses = dict.fromkeys(("http-proxy", "https-proxy"), "http://web-proxy.corp:8080/")
     assert settings(without) == {**addresses, **login, "no-proxy": no_proxy.format_for_environment(without)}
@@ -181,7 +187,9 @@ def test_wget2_gets_settings_that_it_ignores_in_the_login_shell() -> None:
 
 @pytest.mark.needs("systemd-analyze")
 def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
-    drop_in = resources(cluster())["file /etc/systemd/system/docker.service.d/http-proxy.conf"]
+    drop_in = resources(cluster(credentials_for=Audience.EVERYONE))[
+        "file /etc/systemd/system/docker.service.d/http-proxy.conf"
+    ]
     assert isinstance(drop_in, File)
     assert (drop_in.mode, drop_in.notify) == ("0600", ("docker",))
     lines = [line for line in drop_in.content.splitlines() if line.startswith("Environment=")]
@@ -327,7 +335,9 @@ def test_maven_settings_that_cannot_be_read_are_left_alone(existing: str) -> Non
 @pytest.mark.needs("git")
 def test_git_reads_its_configuration(tmp_path: Path) -> None:
     file = tmp_path / "gitconfig"
-    with_port = cluster(no_proxy=replace(cluster().proxy.no_proxy, domains=("corp.example:8443",)))
+    with_port = cluster(
+        credentials_for=Audience.EVERYONE, no_proxy=replace(cluster().proxy.no_proxy, domains=("corp.example:8443",))
+    )
     facts = replace(make_typical_facts("debian"), proxy_files=proxy_facts.ProxyFiles(own_names=("own",)))
     file.write_text(content(resources(with_port, facts), "block proxy in /etc/gitconfig"))
 
@@ -342,16 +352,64 @@ def test_git_reads_its_configuration(tmp_path: Path) -> None:
         assert git("--get-urlmatch", "http.proxy", f"https://{server}/repository.git") == ""
     for server in ("elsewhere.example", "elsewhere.example:8443", "notcorp.example", "172.32.0.1"):
         assert git("--get-urlmatch", "http.proxy", f"https://{server}/") != ""
+    assert git("--get", "http.proxyAuthMethod") == "basic"
     proxies = git("--get-all", "core.gitProxy").splitlines()
     assert proxies[-1] == "/usr/bin/gitproxy"
     assert {"none for corp.example", "none for m1", "none for 10.0.0.1"} <= set(proxies[:-1])
 
 
-def test_gitproxy_hides_the_password_and_takes_no_options_from_git(tmp_path: Path) -> None:
+@pytest.mark.parametrize("shell", ["dash", "bash"])
+def test_git_gets_the_credentials_from_its_variables_or_else_from_the_login_file(tmp_path: Path, shell: str) -> None:
     found = resources(cluster())
-    assert content(found, "file /etc/gitproxy.auth") == f"ann o'hara:{PASSWORD}"
-    script = content(found, "file /usr/bin/gitproxy")
-    assert PASSWORD not in script
+    script = content(found, "file /usr/bin/gitproxy-login").replace("=/etc/", f"={tmp_path}/")
+
+    def ask(server: str = "web-proxy.corp:8080", **variables: str) -> list[str]:
+        environment = {"PATH": os.environ["PATH"], **variables}
+        command = [shell, "-c", script, "helper", "get"]
+        return subprocess.check_output(command, input=f"host={server}\n", env=environment, text=True).splitlines()
+
+    nothing = ["username=", "password="]
+    assert ask() == ask(http_proxy="http://bob:a@elsewhere:8080/") == nothing
+
+    (tmp_path / "mesosctl-proxy.sh").write_text(content(found, f"file {LOGIN_FILE}"))
+    assert ask() == ask(http_proxy=str(URL)) == ["username=ann o'hara", f"password={PASSWORD}"]
+    assert ask(HTTPS_PROXY="http://bob:a@%b%2541@web-proxy.corp:8080") == ["username=bob", "password=a@%b%41"]
+    assert ask("elsewhere:8080") == nothing
+
+
+def test_root_the_ssh_user_and_the_listed_users_get_the_credentials_until_they_are_no_longer_listed() -> None:
+    facts = make_typical_facts("debian")
+    accounts = {
+        name: UserAccount(name=name, uid=1000, gid=1000, home=f"/home/{name}") for name in ("ops", "build", "former")
+    }
+    facts = replace(
+        facts,
+        accounts={**facts.accounts, **accounts},
+        ssh=replace(facts.ssh, login="ops"),
+        ownership=replace(facts.ownership, paths=frozenset({"/home/former/.mesosctl-proxy.sh"})),
+    )
+    found = resources(cluster(users=("build",)), facts)
+
+    for name in (".mesosctl-proxy.sh", ".wgetrc", ".wget2rc"):
+        has_login = {user: "ann" in content(found, f"block proxy in /home/{user}/{name}") for user in accounts}
+        assert has_login == {"ops": True, "build": True, "former": False}
+    assert "ann" in content(found, "block proxy in /root/.wgetrc")
+
+
+@pytest.mark.parametrize("audience", Audience)
+def test_the_fetcher_keeps_the_credentials_and_tasks_get_them_only_on_request(audience: Audience) -> None:
+    script = content(resources(cluster(credentials_for=audience)), f"file {AGENT_PROXY_FILE}") + "env"
+    printed = subprocess.check_output(["sh", "-c", script], env={"PATH": os.environ["PATH"]}, text=True)
+    environment = dict(line.split("=", 1) for line in printed.splitlines())
+
+    of_fetcher = withdraw_proxy_login(environment)
+    assert credentials((environment | of_fetcher)["https_proxy"]) == ("ann o'hara", PASSWORD)
+    assert credentials(environment["HTTPS_PROXY"])[1] == ("" if audience is Audience.USERS else PASSWORD)
+    assert ("hara" in str(environment)) is (audience is not Audience.USERS)
+
+
+def test_gitproxy_takes_no_options_from_git(tmp_path: Path) -> None:
+    script = content(resources(cluster(username=None, password=None)), "file /usr/bin/gitproxy")
     (tmp_path / "socat").write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
     (tmp_path / "socat").chmod(0o755)
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
@@ -362,7 +420,7 @@ def test_gitproxy_hides_the_password_and_takes_no_options_from_git(tmp_path: Pat
 
     assert gitproxy("github.com", "9418").stdout.splitlines() == [
         "STDIO",
-        "PROXY:web-proxy.corp:github.com:9418,proxyport=8080,proxy-authorization-file=/etc/gitproxy.auth",
+        "PROXY:web-proxy.corp:github.com:9418,proxyport=8080",
     ]
     for server in ("m1", "Git.Corp.Example", "10.1.2.3", "172.31.0.1"):
         assert gitproxy(server, "9418").stdout.splitlines() == ["STDIO", f"TCP:{server}:9418"]
@@ -397,6 +455,7 @@ def test_dnf_gets_the_password_as_it_is() -> None:
     )
     assert parser["main"]["proxy_password"] == PASSWORD
     assert parser["main"]["proxy"] == "http://web-proxy.corp:8080/"
+    assert parser["main"]["proxy_auth_method"] == "basic"
     assert parser["main"]["gpgcheck"] == "1"
 
 
@@ -418,7 +477,8 @@ def test_settings_of_disabled_tools_are_restored(family: str, change: dict[str, 
     facts = make_typical_facts(family)
     on, off = resources(cluster(), facts), resources(cluster(**change), facts)
     managed = {identity for identity, resource in on.items() if isinstance(resource, File | Block)}
-    assert managed <= set(off)
+    recorded = replace(facts.ownership, paths=frozenset(identity.split()[-1] for identity in managed))
+    assert managed <= set(resources(cluster(**change), replace(facts, ownership=recorded)))
     for resource in off.values():
         if isinstance(resource, Service):
             assert resource.only_if_installed  # a running Docker is restarted without the proxy
@@ -447,21 +507,9 @@ def test_only_mirrors_behind_the_proxy_get_a_note() -> None:
 
 
 def test_advice_names_what_tools_cannot_express() -> None:
-    text = "\n".join(
-        [
-            *proxy_advice.list_warnings(cluster()),
-            *proxy_advice.list_login_notes(cluster()),
-            *no_proxy.list_limitations(cluster()),
-        ]
-    )
-    for part in (
-        "urllib",
-        "every user of the hosts can read",
-        "systemctl show docker",
-        "dnf.conf",
-        "socat",
-    ):
-        assert part in text
+    assert "urllib" in "\n".join(no_proxy.list_limitations(cluster()))
+    tls = cluster(https=replace(URL, scheme="https"))
+    assert "wget and Maven cannot speak TLS" in "\n".join(proxy_advice.list_warnings(tls))
     assert proxy_advice.list_warnings(cluster(http=None, https=None, ftp=None)) == []
 
 
@@ -470,9 +518,7 @@ def test_a_proxy_for_http_alone_gets_a_warning():
     assert "proxy.https is not set" not in "\n".join(proxy_advice.list_warnings(cluster()))
 
 
-@pytest.mark.parametrize(
-    "path", [shells.PROFILE, package_managers.APT_CONF, docker_proxy.DROP_IN, str(container_proxy.FILE)]
-)
+@pytest.mark.parametrize("path", [LOGIN_FILE, package_managers.APT_CONF, DOCKER_LOGIN_FILE, str(container_proxy.FILE)])
 def test_the_present_proxy_is_read_back_from_each_file(path: str) -> None:
     present = proxy_present.parse_proxy_settings(
         content(resources(cluster(tools=ProxyTools(containers=True))), f"file {path}")
@@ -493,3 +539,9 @@ def test_a_binary_authority_gets_the_command_that_converts_it(tmp_path: Path) ->
 def test_a_password_that_git_decodes_twice_gets_a_warning(password: str, is_misread: bool) -> None:
     warnings = proxy_advice.list_warnings(cluster(password=Secret("env:PROXY", password)))
     assert any("git with libcurl before 8.8 misreads" in warning for warning in warnings) is is_misread
+
+
+@pytest.mark.parametrize(("password", "is_misread"), [("Grüße", True), ("a${env.HOME}", True), ("a$b{}", False)])
+def test_a_password_that_maven_garbles_gets_a_warning(password: str, is_misread: bool) -> None:
+    warnings = proxy_advice.list_warnings(cluster(password=Secret("env:PROXY", password)))
+    assert [warning.split()[0] for warning in warnings] == (["Maven"] if is_misread else [])
