@@ -99,11 +99,8 @@ def run(
       mesosctl job run --cmd 'df -h'
       mesosctl job run --app /shop/web --cmd './migrate'
     """
-    if app is not None and (id or not app or not cmd):
+    if app is not None and (id or not cmd):
         raise UsageError("--app needs an app's id and --cmd, and no job's id", fix="write: --app APP --cmd COMMAND")
-    if app and image == "":
-        # A script's variable is probably unset. The command must not run in the app's old image instead.
-        raise UsageError("--image is empty", fix="name an image, or omit --image to use the app's")
     has_id, has_own_program = bool(id), bool(cmd or image)
     if has_id == has_own_program:  # both or neither
         raise UsageError("pass either the id of a job, or --cmd or --image", fix="see: mesosctl job list")
@@ -168,8 +165,6 @@ def stop(
     Example:
       mesosctl job stop shop.dump
     """
-    if run_id == "":
-        raise UsageError("RUN is empty", fix="pass the id of a run, or omit it to stop all runs")
     operation = StopJob(id=job_id(id), run_id=run_id, wait=wait, timeout=timeout)
     return perform_on_marathon(operation, StopJobView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
