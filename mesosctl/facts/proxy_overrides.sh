@@ -164,7 +164,9 @@ add_other_units() {
 	done
 }
 
+# A file keeps the first kind that it is listed with, so the tools come before the other programs.
 add_home_files() {
+	add_tool_files "~" "$_user_home"
 	if is_searched profile; then
 		for _file in "$_user_home"/.bashrc "$_user_home"/.bash_aliases "$_user_home"/.bashrc.d/*; do add_with_includes shell-rc "$_file"; done
 		for _file in .profile .bash_profile .bash_login; do add_with_includes shell-login "$_user_home/$_file"; done
@@ -173,7 +175,6 @@ add_home_files() {
 			add_candidate other "$_user_home/$_file"
 		done
 	fi
-	add_tool_files "~" "$_user_home"
 }
 
 send_override_files() {
@@ -183,8 +184,8 @@ send_override_files() {
 	_candidates='' _owner=root _user_home=/nonexistent _etc=$override_root/etc
 
 	if is_searched packages; then add_apt_folder; fi
-	if is_searched profile; then add_variable_files; fi
 	add_tool_files "" "$override_root"
+	if is_searched profile; then add_variable_files; fi
 	if is_searched docker; then add_docker_files; fi
 	for _owner; do
 		case $_owner in *[!A-Za-z0-9._-]*) continue ;; esac

@@ -3,11 +3,9 @@
 A file is shared if other programs edit it too, or if it lies in a folder that configuration managers such as Puppet
 usually purge. A file that has no switch of its own can be listed in the inventory's `unmanaged_files`.
 
-docs/reference/shared-files.md is generated from this table. A test checks that every file which a component writes is
-either in the table or in one of the cluster's own folders, and that each key really stops the writes.
+The proxy's tools declare their own rows, and `tasks/shared_files.py` has the whole table.
 """
 
-from collections.abc import Iterable
 from fnmatch import fnmatchcase
 
 from mesosctl.settings.kinds import Choice, Wrong
@@ -36,7 +34,7 @@ class SharedFile:
         return any(fnmatchcase(path, pattern.replace("~", "*")) for pattern in self.paths)
 
 
-SHARED_FILES = (
+SYSTEM_FILES = (
     SharedFile(
         paths=(DAEMON_JSON,),
         content="`live-restore`, `mtu` and `bip` in a file that mesosctl has created; `docker.settings`, "
@@ -126,48 +124,6 @@ SHARED_FILES = (
         loss="Programs do not find `libmesos`.",
     ),
     SharedFile(
-        paths=("/etc/profile.d/proxy.sh",),
-        content="The proxy's variables",
-        loss="Login shells have no proxy. Also set `proxy.tools.agent: true`, or tasks lose it too.",
-        switch="proxy.tools.profile: false",
-    ),
-    SharedFile(
-        paths=("/etc/sudoers.d/mesosctl-proxy",),
-        content="`env_keep` for the proxy's variables",
-        loss="sudo drops those variables.",
-        switch="proxy.tools.sudo: false",
-    ),
-    SharedFile(
-        paths=("/etc/apt/apt.conf.d/90mesosctl-proxy", "/etc/dnf/dnf.conf", "/etc/yum.conf"),
-        content="The proxy",
-        loss="The package manager uses the host's own settings.",
-        switch="proxy.tools.packages: false",
-    ),
-    SharedFile(
-        paths=("/etc/systemd/system/docker.service.d/http-proxy.conf", "/etc/default/docker", "/etc/sysconfig/docker"),
-        content="The proxy",
-        loss="Docker pulls images without the proxy.",
-        switch="proxy.tools.docker: false",
-    ),
-    SharedFile(
-        paths=("/etc/wgetrc", "/etc/wget2rc", "~/.wgetrc", "~/.wget2rc"),
-        content="A block with the proxy",
-        loss="wget has only the proxy of its environment.",
-        switch="proxy.tools.wget: false",
-    ),
-    SharedFile(
-        paths=("/etc/gitconfig",),
-        content="A block with the proxy",
-        loss="git has only the proxy of its environment, and none for `git://`.",
-        switch="proxy.tools.git: false",
-    ),
-    SharedFile(
-        paths=("~/.m2/settings.xml",),
-        content="The proxy",
-        loss="Maven downloads without the proxy.",
-        switch="proxy.tools.maven: false",
-    ),
-    SharedFile(
         paths=(
             "/usr/local/share/ca-certificates/mesosctl-proxy-*.crt",
             "/etc/pki/ca-trust/source/anchors/mesosctl-proxy-*.crt",
@@ -178,7 +134,7 @@ SHARED_FILES = (
     ),
 )
 
-UNMANAGEABLE_PATHS = tuple(path for file in SHARED_FILES if not file.switch for path in file.paths)
+UNMANAGEABLE_PATHS = tuple(path for file in SYSTEM_FILES if not file.switch for path in file.paths)
 """The values that the inventory's `unmanaged_files` accepts."""
 
 
@@ -187,27 +143,10 @@ class UnmanageablePath(Choice):
 
     def __init__(self) -> None:
         super().__init__({path: path for path in UNMANAGEABLE_PATHS})
+        self.expected += "; for a file with the proxy, its tool's switch in `proxy.tools` instead"
 
     def parse(self, text: str) -> str:
-        for file in SHARED_FILES:
+        for file in SYSTEM_FILES:
             if file.switch and file.matches(text):
                 raise Wrong(f"another key leaves `{text}` alone", expected=f"`{file.switch}` instead of this entry")
         return str(super().parse(text))
-
-
-def advise_on_shared_files(descriptions: Iterable[str]) -> str:
-    """Return advice on leaving files to another program, or "" if none of the descriptions mentions a shared file.
-
-    A description is a text with a path among its words, such as `block hosts in /etc/hosts`.
-    """
-    words = dict.fromkeys(word for description in descriptions for word in description.split())
-    paths = [word for word in words if any(file.matches(word) for file in SHARED_FILES)]
-    if not paths:
-        return ""
-
-    files = paths[0] if len(paths) == 1 else f"{paths[0]} or other shared files"
-    key = next(file.switch for file in SHARED_FILES if file.matches(paths[0])) or "unmanaged_files"
-    return (
-        f"if a program such as Puppet manages {files}, an inventory key like `{key}` can leave each file to that "
-        "program; see `mesosctl explain docs/reference/shared-files.md`"
-    )

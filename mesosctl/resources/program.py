@@ -164,6 +164,7 @@ def compile_program(
     data_directories = [item.path for item in resources if isinstance(item, Directory) and item.entries]
     if data_directories and not mode.revert:
         body.append(f"managed={_q(' '.join(data_directories))}\n")
+    body.append(declare_own_lines(resources))
     if mode.only_restarts:
         body.append("only_restarts=1\n")
     if mode.before_writing:
@@ -174,6 +175,16 @@ def compile_program(
     body += _compile_revert_steps(resources) if mode.revert else _compile_steps(resources, write=mode.write)
     evaluated = [script for item in resources for script in _list_scripts(item, revert=mode.revert)]
     return assemble_program(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock, evaluated=evaluated)
+
+
+def declare_own_lines(resources: Sequence[Resource]) -> str:
+    """Return the assignment that gives `find_own_lines` the patterns of these resources, or "" if they have none."""
+    entries = "".join(
+        f"\n{item.path}\n{item.own_lines.headers}\n{item.own_lines.pattern}"
+        for item in resources
+        if isinstance(item, File | FileReverted | Block) and item.own_lines
+    )
+    return f"declared_lines={_q(entries)}\n" if entries else ""
 
 
 def _list_scripts(item: Resource, *, revert: bool) -> tuple[str, ...]:

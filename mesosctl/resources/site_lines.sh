@@ -10,20 +10,20 @@
 # _own_lines is matched against `PLACE>LINE` in lower case, with any indentation as one space. PLACE is the header of the
 # line's section. Without one, it is `top` for the first line, and `heading` for the line after "Written by mesosctl".
 find_own_lines() {
+	# A resource may bring its own patterns. The program then lists its path, _headers and _own_lines, a line each.
+	case ${declared_lines-} in *"$nl$1$nl"*)
+		_own_lines=${declared_lines#*"$nl$1$nl"}
+		_headers=${_own_lines%%"$nl"*} _own_lines=${_own_lines#*"$nl"}
+		_own_lines=${_own_lines%%"$nl"*}
+		return 0
+		;;
+	esac
+
 	_headers=
 	case $1 in
-	/etc/gitconfig) _headers='^ ?\[' _own_lines='^.http.*> ?proxy(authmethod)? *=|> ?helper *=.*gitproxy-login|> ?gitproxy *= *("none for .*"|[^ ]*)$' ;;
-	/etc/dnf/dnf.conf | /etc/yum.conf) _headers='^\[' _own_lines='^.main.>proxy(_username|_password|_auth_method)? *=' ;;
-	/etc/wgetrc | */.wgetrc) _own_lines='>(use|https?|ftp|no)_proxy *=' ;;
-	/etc/wget2rc | */.wget2rc) _own_lines='>(https?|no)-proxy(-user|-password)? *=' ;;
 	/etc/ssh/ssh_config*) _headers='^ ?(host|match) ' _own_lines='^host \*$|> ?#|^match localuser root .*> (port|identityfile) ' ;;
 	/etc/apparmor.d/*) _own_lines='>/run/mesos' ;;
-	/etc/default/docker | /etc/sysconfig/docker) _own_lines='>((export )?(https?|no)_proxy=|# nodes at the end)' ;;
-	/etc/systemd/*/http-proxy.conf) _headers='^\[' _own_lines='>(environment="?(https?|no)_proxy=|environmentfile=-/etc/mesosctl|# nodes at the end)' ;;
 	/etc/systemd/*/mesosctl-shutdown.conf) _headers='^\[' _own_lines='>execstop=.*mesosctl' ;;
-	/etc/profile.d/proxy.sh) _own_lines='>((export |unset )?(https?|ftp|no)_proxy([= ]|$)|# shellcheck shell|case ..(https?|ftp)_proxy-. in|if . -o /etc/mesosctl-proxy)' ;;
-	/etc/apt/*/90mesosctl-proxy) _own_lines='>acquire::(https?|ftp)::proxy[ :]' ;;
-	/etc/sudoers.d/mesosctl-proxy) _own_lines='>defaults env_keep.*http_proxy' ;;
 	/etc/security/*/mesosctl.conf) _own_lines='>(\*|root)[ 	]+(soft|hard|-)[ 	]+(nofile|nproc)|># keeps (nofile|nproc) from ' ;;
 	/etc/needrestart/*/mesosctl.conf) _own_lines='qr..(.zookeeper|mesos-)' ;;
 	/etc/apt/*/docker.list | /etc/apt/*/mesos.list) _own_lines='^heading>' ;;

@@ -110,12 +110,21 @@ class Merge:
     """That text without mesosctl's settings."""
 
 
+@frozen()
+class OwnLines:
+    """Tells mesosctl's lines in a shared file from the site's. `site_lines.sh` explains both awk patterns."""
+
+    pattern: str
+    headers: str = ""
+    """Matches the lines that begin a section."""
+
+
 @frozen(kw_only=True)
 class File(Resource):
     """A whole file. If a file already exists at the path, the host keeps a backup, which a revert restores.
 
-    Missing parent directories are created with mode 0755, and belong to root. In the files that `site_lines.sh` lists,
-    lines that the site has added survive both a change and a revert.
+    Missing parent directories are created with mode 0755, and belong to root. With `own_lines`, and in the files that
+    `site_lines.sh` lists, lines that the site has added survive both a change and a revert.
     """
 
     path: str
@@ -126,6 +135,7 @@ class File(Resource):
     secret: bool = False
     """Whether the file holds keys or passwords. If so, the host never sends the old content, and no diff is shown."""
     merge: Merge | None = None
+    own_lines: OwnLines | None = None
 
     @property
     def id(self) -> str:
@@ -138,6 +148,7 @@ class FileReverted(Resource):
 
     path: str
     merge: Merge | None = None
+    own_lines: OwnLines | None = None
 
     @property
     def id(self) -> str:
@@ -149,8 +160,8 @@ class Block(Resource):
     """Lines that mesosctl manages at the end of a file that other programs or people edit too.
 
     The lines stand between two marker lines. The marker lines begin with `comment`, and contain `name` to distinguish
-    several blocks in one file. An empty `content` removes the block. In the files that `site_lines.sh` lists, other
-    settings between the markers survive.
+    several blocks in one file. An empty `content` removes the block. With `own_lines`, and in the files that
+    `site_lines.sh` lists, other settings between the markers survive.
 
     `mode`, `owner` and `group` normally apply only if the file has to be created. But if `mode` is private, such as
     0600, an existing file is made private too. It loses its permissions for group and others while it contains the
@@ -166,6 +177,7 @@ class Block(Resource):
     group: str = "root"
     secret: bool = False
     """See `File.secret`."""
+    own_lines: OwnLines | None = None
 
     @property
     def id(self) -> str:

@@ -30,13 +30,13 @@ from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Cluster
 from mesosctl.model.report import Report, Status
-from mesosctl.model.shared_files import advise_on_shared_files
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan
 from mesosctl.operations.setup.reset import Reset, ResetPlan
 from mesosctl.operations.upgrade.canary import Upgraded
 from mesosctl.support.text import host_list, versions_text
 from mesosctl.tasks.record.renaming import is_renaming_intended
+from mesosctl.tasks.shared_files import advise_on_shared_files
 
 
 @click.command(short_help="Install and configure the hosts as the inventory describes.")

@@ -30,7 +30,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     written = [file for file in login_files if isinstance(file, File | Block) and file.content]
     desired += written
     for tool in TOOLS:
-        desired += _describe(tool.title or tool.switch, tool.resources(cluster, host, facts))
+        files = tool.resources(cluster, host, facts)
+        if tool.written:
+            files = [tool.written.add_patterns(file) for file in files]
+        desired += _describe(tool.title or tool.switch, files)
     desired += [file for file in login_files if file not in written]
     return [*desired, *build_reset_commands(cluster, facts), *users.missing_user_notes(cluster, facts)]
 

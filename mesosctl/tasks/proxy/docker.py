@@ -14,7 +14,7 @@ from mesosctl.facts.proxy import DOCKER_LOGIN_FILE, ProxyFiles
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.shared_files import DAEMON_JSON
-from mesosctl.resources.types import Block, File, FileReverted, Resource
+from mesosctl.resources.types import Block, File, FileReverted, OwnLines, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.docker import containers, restart
 from mesosctl.tasks.proxy import docker_nodes, go_proxy
@@ -28,6 +28,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
+    WrittenFiles,
     list_shown_urls,
 )
 from mesosctl.templates import render
@@ -219,11 +220,21 @@ fi
 """
 
 
+_DROP_IN_LINES = OwnLines(
+    '>(environment="?(https?|no)_proxy=|environmentfile=-/etc/mesosctl|# nodes at the end)', headers=r"^\["
+)
+_ENVIRONMENT_LINES = OwnLines(">((export )?(https?|no)_proxy=|# nodes at the end)")
+
 TOOL = ProxyTool(
     switch="docker",
     title="Docker",
     role=Role.AGENT,
     resources=resources,
+    written=WrittenFiles(
+        paths={DROP_IN: _DROP_IN_LINES, DEBIAN_DEFAULTS: _ENVIRONMENT_LINES, SYSCONFIG: _ENVIRONMENT_LINES},
+        content="The proxy",
+        loss="Docker pulls images without the proxy.",
+    ),
     readers=(
         SettingsReader(
             name="docker",

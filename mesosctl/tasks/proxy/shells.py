@@ -10,7 +10,7 @@ from mesosctl.facts.accounts import USER_LOGIN_FILE
 from mesosctl.facts.proxy import LOGIN_FILE
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.resources.types import File, FileReverted, OwnLines, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url, runtime_programs
 from mesosctl.tasks.proxy.overrides import former_files, shell_values, syntax
 from mesosctl.tasks.proxy.tools.tool import (
@@ -19,6 +19,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
+    WrittenFiles,
     excuse_networks,
     list_variables,
 )
@@ -87,10 +88,20 @@ for address in sys.argv[2:]:
 """
 
 
+_OWN_LINES = OwnLines(
+    ">((export |unset )?(https?|ftp|no)_proxy([= ]|$)|# shellcheck shell"
+    "|case ..(https?|ftp)_proxy-. in|if . -o /etc/mesosctl-proxy)"
+)
+
 TOOL = ProxyTool(
     switch="profile",
     title="login shells",
     resources=resources,
+    written=WrittenFiles(
+        paths={PROFILE: _OWN_LINES},
+        content="The proxy's variables",
+        loss="Login shells have no proxy. Also set `proxy.tools.agent: true`, or tasks lose it too.",
+    ),
     readers=(
         SettingsReader(
             name="profile", position=10, script=_SHOW_SCRIPT, list_declared=list_variables, is_always_installed=True

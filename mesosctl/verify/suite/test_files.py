@@ -6,7 +6,7 @@ here reports the result for one host. Its docstring is its title in the report.
 
 import pytest
 
-from mesosctl.model.shared_files import advise_on_shared_files
+from mesosctl.tasks.shared_files import advise_on_shared_files
 from mesosctl.verify.checks import check
 from mesosctl.verify.managed_files import FileComparison
 

@@ -15,7 +15,7 @@ from mesosctl.engine.limit import Limit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model.distribution import Bundle
 from mesosctl.model.report import Status
-from mesosctl.model.shared_files import DAEMON_JSON, SHARED_FILES
+from mesosctl.model.shared_files import DAEMON_JSON
 from mesosctl.operations import workflow
 from mesosctl.operations.setup import reset
 from mesosctl.resources.program import APPLY, Mode, compile_program
@@ -23,6 +23,7 @@ from mesosctl.resources.reader import ResultReader
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.proxy import configuration as proxy_configuration
 from mesosctl.tasks.proxy.overrides.commands import allow_disabling
+from mesosctl.tasks.shared_files import SHARED_FILES
 from tests.integration.site_edits.formats import OLDER_PROXIES
 from tests.unit.components.made_up import DEPLOY, KEYS, facts_of
 
@@ -152,7 +153,9 @@ class ChrootHost:
             parts = reset.build_steps(limit, data=False, keep_access=frozenset())
         else:
             parts = workflow.build_bootstrap_steps(limit) if command == "bootstrap" else [proxy_configuration]
-        return [item for part in parts for item in part.resources(cluster, host, facts) if list_shared_paths(item)]
+        resources = [item for part in parts for item in part.resources(cluster, host, facts)]
+        # The login files show which homes have the password in their shared files.
+        return [item for item in resources if list_shared_paths(item) or item.id.endswith("mesosctl-proxy.sh")]
 
     def apply(self, resources, mode=APPLY):
         """Run the program for the resources, and return the results other than `ok`."""

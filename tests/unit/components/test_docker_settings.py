@@ -7,10 +7,11 @@ import pytest
 
 from mesosctl.inventory.document import Document
 from mesosctl.inventory.yaml_text import format_flow
-from mesosctl.model.shared_files import DAEMON_JSON, advise_on_shared_files
+from mesosctl.model.shared_files import DAEMON_JSON
 from mesosctl.resources.types import concerns_foreign_service
 from mesosctl.tasks.docker import daemon_change, daemon_json, engine
 from mesosctl.tasks.safety_checks.docker import find_settings_refusals
+from mesosctl.tasks.shared_files import advise_on_shared_files
 from tests.unit.components.daemon_plans import list_written, make_agent, read_inventory
 
 BUSY = {"has_data": True, "info": {"ContainersRunning": 1, "DockerRootDir": "/var/lib/docker", "Driver": "overlay2"}}

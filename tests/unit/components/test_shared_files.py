@@ -14,14 +14,15 @@ from mesosctl import tasks
 from mesosctl.facts.docker import PARSER, DockerFacts
 from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.model.distribution import Bundle
-from mesosctl.model.shared_files import DAEMON_JSON, SHARED_FILES, advise_on_shared_files
+from mesosctl.model.shared_files import DAEMON_JSON
 from mesosctl.operations.upgrade.steps import upgrade_steps
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.program import read_script
+from mesosctl.resources.program import declare_own_lines, read_script
 from mesosctl.resources.types import Block, File, FileReverted, Link, SettingLine
 from mesosctl.tasks.mesos.python import platform_of
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
 from mesosctl.tasks.proxy.configuration import TOOLS
+from mesosctl.tasks.shared_files import SHARED_FILES, advise_on_shared_files
 from tests.helpers.recordings.expected_files import assert_same
 from tests.unit.components.made_up import KEYS, facts_of
 
@@ -152,9 +153,11 @@ def test_the_hosts_recognize_every_line_that_mesosctl_writes(cluster_with_passwo
     clusters = (cluster_with_password, read_cluster("proxy.tools.profile: false"))
     clusters += (read_cluster(*LOGIN, "proxy.credentials_for: everyone"),)
     files = [item for cluster in clusters for item in list_resources(cluster) if isinstance(item, File | Block)]
+    shared = {(file.path, file.content): file for file in files if not matches(file.path, OWN_FILES)}
 
-    for path, content in {(file.path, file.content) for file in files if not matches(file.path, OWN_FILES)}:
-        assert subprocess.check_output(["sh", "-c", script, path], input=content, text=True) == content, path
+    for (path, content), file in shared.items():
+        program = f"nl='\n'\n{declare_own_lines([file])}{script}"
+        assert subprocess.check_output(["sh", "-c", program, path], input=content, text=True) == content, path
 
 
 def test_an_unmanaged_daemon_json_keeps_the_mirrors_and_the_setting_that_mesosctl_has_added():
@@ -175,7 +178,7 @@ def test_a_setting_for_an_unmanaged_daemon_json_is_refused(setting):
 
 
 @pytest.mark.parametrize(
-    ("path", "switch"), [("/etc/hosts", "hosts_file: false"), ("/root/.m2/settings.xml", "proxy.tools.maven: false")]
+    ("path", "switch"), [("/etc/hosts", "hosts_file: false"), ("/root/.m2/settings.xml", "proxy.tools")]
 )
 def test_a_file_with_its_own_switch_is_refused_as_unmanaged_with_that_switch(path, switch):
     [error] = read_inventory(f"unmanaged_files: [{path}]").errors

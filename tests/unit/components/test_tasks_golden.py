@@ -46,7 +46,7 @@ def described(resource: Resource) -> str:
     """A resource on one line: its name and whatever differs from the defaults, without the content of files."""
     if isinstance(resource, FileReverted | ServiceRemoved) or (isinstance(resource, Block) and not resource.content):
         return f"{resource.id} (taken back)"
-    told = {"path", "content", "name", "names", "key", "purpose", "merge"}
+    told = {"path", "content", "name", "names", "key", "purpose", "merge", "own_lines"}
     changed = [
         f"{field.name}={sorted(dict(value)) if field.name == 'proxy' else value}"
         for field in dataclasses.fields(resource)

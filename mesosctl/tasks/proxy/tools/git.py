@@ -19,7 +19,7 @@ from mesosctl.facts.accounts import USER_LOGIN_FILE
 from mesosctl.facts.proxy import LOGIN_FILE, ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.resources.types import Block, File, FileReverted, Resource
+from mesosctl.resources.types import Block, File, FileReverted, OwnLines, Resource
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy.tools.settings import (
@@ -35,6 +35,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
+    WrittenFiles,
     excuse_ipv6,
     list_shown_urls,
 )
@@ -171,9 +172,18 @@ try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-
 """
 
 
+_OWN_LINES = OwnLines(
+    '^.http.*> ?proxy(authmethod)? *=|> ?helper *=.*gitproxy-login|> ?gitproxy *= *("none for .*"|[^ ]*)$',
+    headers=r"^ ?\[",
+)
+
 TOOL = ProxyTool(
     switch="git",
     resources=resources,
+    written=WrittenFiles(
+        paths={GITCONFIG: _OWN_LINES},
+        loss="git has only the proxy of its environment, and none for `git://`.",
+    ),
     find_warnings=_find_login_warnings,
     readers=(SettingsReader(name="git", position=30, script=_SHOW_SCRIPT, list_declared=_list_expected_settings),),
     probes=(

@@ -31,6 +31,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
+    WrittenFiles,
     decode_sent_text,
     excuse_ipv6,
 )
@@ -266,6 +267,9 @@ TOOL = ProxyTool(
     switch="maven",
     title="Maven",
     resources=resources,
+    written=WrittenFiles(
+        paths={"~/.m2/settings.xml": None}, content="The proxy", loss="Maven downloads without the proxy."
+    ),
     supports_tls_proxy=False,
     find_warnings=_find_login_warnings,
     readers=(

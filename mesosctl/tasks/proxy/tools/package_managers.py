@@ -12,7 +12,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.resources.types import Block, File, FileReverted, Resource
+from mesosctl.resources.types import Block, File, FileReverted, OwnLines, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy.tools.settings import (
     Remedy,
@@ -26,6 +26,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
+    WrittenFiles,
     decode_sent_text,
     list_shown_urls,
 )
@@ -209,10 +210,18 @@ try_dnf() {
 """  # noqa: E501
 
 
+_APT_LINES = OwnLines(">acquire::(https?|ftp)::proxy[ :]")
+_DNF_LINES = OwnLines("^.main.>proxy(_username|_password|_auth_method)? *=", headers=r"^\[")
+
 TOOL = ProxyTool(
     switch="packages",
     title="the package manager",
     resources=resources,
+    written=WrittenFiles(
+        paths={APT_CONF: _APT_LINES, **dict.fromkeys(DNF_CONF.values(), _DNF_LINES)},
+        content="The proxy",
+        loss="The package manager uses the host's own settings.",
+    ),
     readers=(
         SettingsReader(
             name="apt",

@@ -6,10 +6,11 @@
 from mesosctl.facts import Facts
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.resources.types import File, FileReverted, OwnLines, Resource
 from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     SettingsReader,
+    WrittenFiles,
 )
 from mesosctl.templates import render
 
@@ -49,6 +50,11 @@ reports a value to mesosctl.
 TOOL = ProxyTool(
     switch="sudo",
     resources=resources,
+    written=WrittenFiles(
+        paths={SUDOERS: OwnLines(">defaults env_keep.*http_proxy")},
+        content="`env_keep` for the proxy's variables",
+        loss="sudo drops those variables.",
+    ),
     readers=(
         SettingsReader(
             name="sudo",

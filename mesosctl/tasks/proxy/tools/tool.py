@@ -3,6 +3,7 @@
 `proxy/configuration.py` lists all descriptions. Each of these commands uses one part of a description:
 
     bootstrap, proxy set, proxy unset    ProxyTool.resources           writes the tool's settings
+                                         WrittenFiles                  keeps the site's lines in the same files
     check, render                        ProxyTool.find_warnings       warns of settings that cannot work
     proxy show                           SettingsReader                reads the settings back from a host
     proxy test                           RouteProbe                    tries whether an address goes through the proxy
@@ -26,14 +27,15 @@ It can call these functions:
 
 import base64
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
+from posixpath import basename
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import Resource
+from mesosctl.resources.types import Block, File, FileReverted, OwnLines, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy.tools.settings import (
@@ -187,6 +189,29 @@ class ConfigFiles:
         return [setting for setting in self.parse(text) if setting.overrides]
 
 
+@dataclass(frozen=True, kw_only=True, eq=False)
+class WrittenFiles:
+    """The files that a tool shares with the site. They become a row of docs/reference/shared-files.md."""
+
+    paths: Mapping[str, OwnLines | None]
+    """Each path, with `~` for a home, and the patterns for mesosctl's lines, or None for a merged file.
+
+    A pattern must keep matching whatever any release has written.
+    """
+    content: str = "A block with the proxy"
+    """What mesosctl writes there."""
+    loss: str
+    """What no longer works if the tool is switched off."""
+
+    def add_patterns(self, resource: Resource) -> Resource:
+        """Return a resource with the patterns for its file. Homes and Docker's folder vary, so the name decides."""
+        if isinstance(resource, File | FileReverted | Block):
+            for path, own_lines in self.paths.items():
+                if own_lines and basename(path) == basename(resource.path):
+                    return replace(resource, own_lines=own_lines)
+        return resource
+
+
 @dataclass(frozen=True, kw_only=True)
 class ProxyTool:
     """A tool that mesosctl configures for the proxy.
@@ -206,6 +231,7 @@ class ProxyTool:
     The function is also called if the tool is switched off, or if the inventory has no proxy. It then returns a
     `FileReverted` or an empty `Block` for each file, which restores what the host had before.
     """
+    written: WrittenFiles | None = None
     supports_tls_proxy: bool = True
     """Whether the tool can use a proxy whose own address begins with `https://`."""
     find_warnings: Callable[[Cluster], list[str]] = lambda cluster: []

@@ -13,7 +13,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.resources.types import Block, Resource
+from mesosctl.resources.types import Block, OwnLines, Resource
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy.tools import users
 from mesosctl.tasks.proxy.tools.settings import (
@@ -29,6 +29,7 @@ from mesosctl.tasks.proxy.tools.tool import (
     ProxyTool,
     RouteProbe,
     SettingsReader,
+    WrittenFiles,
     decode_sent_text,
     excuse_networks,
     list_variables,
@@ -159,9 +160,16 @@ try_wget() {
 """  # noqa: E501
 
 
+_WGET_LINES = OwnLines(">(use|https?|ftp|no)_proxy *=")
+_WGET2_LINES = OwnLines(">(https?|no)-proxy(-user|-password)? *=")
+
 TOOL = ProxyTool(
     switch="wget",
     resources=resources,
+    written=WrittenFiles(
+        paths={WGETRC: _WGET_LINES, WGET2RC: _WGET2_LINES, "~/.wgetrc": _WGET_LINES, "~/.wget2rc": _WGET2_LINES},
+        loss="wget has only the proxy of its environment.",
+    ),
     supports_tls_proxy=False,
     readers=(
         SettingsReader(
