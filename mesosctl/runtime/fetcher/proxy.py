@@ -10,6 +10,7 @@ import urllib.request
 from typing import Any
 from urllib.parse import unquote_to_bytes, urlsplit
 
+from mesosctl.runtime.fetcher.tls_tunnel import TunnelConnection
 from mesosctl.shared.no_proxy import is_exempt
 
 
@@ -45,10 +46,9 @@ class ProxyRouter(urllib.request.ProxyHandler):
             headers["Proxy-Authorization"] = f"Basic {base64.b64encode(user + b':' + password).decode()}"
 
         if request.type == scheme == "https":
-            # Imported only here, because loading aiohttp takes longer than most downloads.
-            from mesosctl.runtime.fetcher.tls_tunnel import open_through_tls_proxy
-
-            return open_through_tls_proxy(request, f"https://{self.proxy}", headers)
+            return urllib.request.AbstractHTTPHandler().do_open(
+                TunnelConnection, request, proxy=self.proxy, proxy_headers=headers
+            )
 
         for name, value in headers.items():
             request.add_unredirected_header(name, value)

@@ -1,98 +1,103 @@
-"""Requests an https URL through a proxy that speaks TLS itself.
+"""Connects to an https server through a proxy that speaks TLS itself.
 
-That puts one TLS session inside another, which the sockets of urllib cannot do. So aiohttp sends the request, and its
-response is dressed as one of urllib.
+That puts one TLS session inside another, which `ssl.SSLSocket` cannot do. aiohttp can, but it may lose the end of a
+response if the server closes the connection while the reader lags behind.
 """
 
 from __future__ import annotations
 
-import asyncio
-import email.message
+import http.client
 import io
-import urllib.request
-import urllib.response
-from collections.abc import Coroutine, Mapping
+import ssl
+from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-import aiohttp
-from yarl import URL
-
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.shared import client_tls
+
+_READ_BYTES = 1 << 16
 
 Result = TypeVar("Result")
 
 
-def open_through_tls_proxy(
-    request: urllib.request.Request, proxy: str, proxy_headers: Mapping[str, str]
-) -> urllib.response.addinfourl:
-    """Send a request, and return its response without following redirects. Raises OSError."""
-    body = _Body()
-    try:
-        response = body.send(request, proxy, proxy_headers)
-    except BaseException:
-        body.close()
-        raise
+class TunnelConnection(http.client.HTTPConnection):
+    """A connection to the https server `host`. `proxy` is the proxy's host and port."""
 
-    headers = email.message.Message()
-    for name, value in response.headers.items():
-        headers[name] = value
-    result = urllib.response.addinfourl(io.BufferedReader(body), headers, request.full_url, response.status)
-    setattr(result, "msg", response.reason)  # noqa: B010 - urllib reads it, although the class does not declare it
-    return result
+    default_port = http.client.HTTPS_PORT
+
+    def __init__(self, host: str, *, proxy: str, proxy_headers: Mapping[str, str], **options: Any) -> None:
+        super().__init__(host, **options)
+        self._proxy, self._proxy_headers = proxy, proxy_headers
+
+    def connect(self) -> None:
+        context = client_tls.create_context()
+        server = format_host_and_port(self.host, self.port)
+        proxy = http.client.HTTPSConnection(self._proxy, timeout=self.timeout, context=context)
+        try:
+            proxy.request("CONNECT", server, headers={"Host": server, **self._proxy_headers})
+            # `getresponse` would close the socket.
+            with http.client.HTTPResponse(proxy.sock, method="CONNECT") as response:
+                response.begin()
+            if response.status != http.HTTPStatus.OK:
+                raise OSError(f"Tunnel connection failed: {response.status} {response.reason}")
+            self.sock = _InnerSocket(_InnerSession(proxy.sock, context, self.host))
+        except BaseException:
+            proxy.close()
+            raise
 
 
-class _Body(io.RawIOBase):
-    """The body of one response. Its event loop runs only while the caller waits."""
+class _InnerSession(io.RawIOBase):
+    """The TLS session with the server, whose records travel through the socket to the proxy."""
 
-    _response: aiohttp.ClientResponse
-
-    def __init__(self) -> None:
-        self._runner = asyncio.Runner()
-        self._session: aiohttp.ClientSession | None = None
-
-    def send(
-        self, request: urllib.request.Request, proxy: str, proxy_headers: Mapping[str, str]
-    ) -> aiohttp.ClientResponse:
-        async def get() -> aiohttp.ClientResponse:
-            self._session = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(ssl=client_tls.create_context()),
-                timeout=aiohttp.ClientTimeout(sock_connect=request.timeout, sock_read=request.timeout),
-                auto_decompress=False,
-            )
-            headers = {**dict(request.header_items()), "Accept-Encoding": "identity"}
-            url = URL(request.full_url, encoded=True)
-            # aiohttp's timeouts do not cover the wait for the proxy's answer to CONNECT.
-            async with asyncio.timeout(request.timeout):
-                return await self._session.get(
-                    url, headers=headers, proxy=proxy, proxy_headers=proxy_headers, allow_redirects=False
-                )
-
-        self._response = self._wait_for(get())
-        return self._response
+    def __init__(self, outer: ssl.SSLSocket, context: ssl.SSLContext, hostname: str) -> None:
+        self._outer = outer
+        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=hostname)
+        self._complete(self._tls.do_handshake)
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        chunk = self._wait_for(self._response.content.read(len(buffer)))
-        buffer[: len(chunk)] = chunk
-        return len(chunk)
+        try:
+            data = self._complete(lambda: self._tls.read(len(buffer)))
+        except (ssl.SSLEOFError, ssl.SSLZeroReturnError):
+            return 0  # as an SSLSocket does; http.client and the fetcher check the response's length
+        buffer[: len(data)] = data
+        return len(data)
+
+    def write(self, data: Any) -> int:
+        return self._complete(lambda: self._tls.write(data))
 
     def close(self) -> None:
-        if self._session and not self._session.closed:
-            self._runner.run(self._session.close())
-        self._runner.close()
+        self._outer.close()
         super().close()
 
-    def _wait_for(self, step: Coroutine[Any, Any, Result]) -> Result:
-        try:
-            return self._runner.run(step)
-        except TimeoutError:
-            raise TimeoutError from None
-        # The text of some of aiohttp's errors has the URL, whose query may be a secret.
-        except aiohttp.ClientHttpProxyError as error:
-            raise OSError(f"Tunnel connection failed: {error.status} {error.message}") from None
-        except aiohttp.ClientConnectorError as error:
-            raise OSError(str(error)) from None
-        except aiohttp.ClientError as error:
-            raise OSError(f"the connection failed ({type(error).__name__})") from None
+    def _complete(self, step: Callable[[], Result]) -> Result:
+        """Repeat a step of TLS until it has received all that it needs, and send what it has produced."""
+        while True:
+            try:
+                result = step()
+            except ssl.SSLWantReadError:
+                self._outer.sendall(self._outgoing.read())
+                if data := self._outer.recv(_READ_BYTES):
+                    self._incoming.write(data)
+                else:
+                    self._incoming.write_eof()
+            else:
+                self._outer.sendall(self._outgoing.read())
+                return result
+
+
+class _InnerSocket:
+    """The methods of a socket that http.client calls."""
+
+    def __init__(self, session: _InnerSession) -> None:
+        self.sendall = session.write
+        self._session = session
+
+    def makefile(self, mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self._session)
+
+    def close(self) -> None:
+        """Do nothing, because urllib calls this before it reads the response. The response closes the session."""
