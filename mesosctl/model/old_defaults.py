@@ -13,6 +13,7 @@ from typing import Any
 
 from mesosctl.model.cluster import DeclaredCluster
 from mesosctl.model.distribution import Capability
+from mesosctl.model.host import Role
 from mesosctl.model.origins import EDITION
 from mesosctl.support.frozen import frozen
 
@@ -24,7 +25,7 @@ NO_EDITION = 0
 class OldDefault:
     key: str
     """The path of the key in the inventory, with dots."""
-    value: bool | str | tuple[()] | None
+    value: bool | str | tuple[str, ...] | None
     """The old value. It is None where the key allows that, because `false` would silence the warnings of `check`.
 
     A flag is removed with an empty list, which 0.12.0 refuses. With `null`, that release would give Marathon a flag
@@ -92,6 +93,12 @@ OLD_DEFAULTS = (
         "everyone",
         "every account and every task can read the proxy's password",
         concerns=lambda cluster: cluster.proxy.has_login,
+    ),
+    OldDefault(
+        "ingress.internal_networks",
+        ("127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "::1/128", "fc00::/7"),
+        "the ingress serves apps without labels to these networks too",
+        concerns=lambda cluster: bool(cluster.with_role(Role.INGRESS)),
     ),
 )
 

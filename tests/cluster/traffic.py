@@ -149,7 +149,7 @@ class BusyCluster:
 
     def upgrade(self) -> None:
         self.release = Release(self.release + 1)
-        self.run("upgrade --yes")
+        self.run("upgrade --yes --accept old-defaults")
 
     def roll_back(self) -> None:
         self.run("rollback --yes")

@@ -24,6 +24,8 @@ SLOW_COMMAND = "until [ -e /tmp/warm ]; do sleep 1; done; exec python3 /srv/serv
 def open_shop(cluster: Cluster) -> Customers:
     """Set up a cluster with passwords and TLS, and deploy examples/shop on it."""
     initialize(cluster, ROLES, "--domain", "*.example.com")
+    # Without this key, the upgrade from 0.12.0 asks who may reach the apps without labels.
+    cluster.edit(lambda document: document["ingress"].update(internal_networks=["127.0.0.0/8", "172.16.0.0/12"]))
     cluster.mesosctl("bootstrap", "--yes")
     cluster.mesosctl("start-cluster")
     load_images(cluster.lab)

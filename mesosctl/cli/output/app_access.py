@@ -21,9 +21,9 @@ def format_access(access: AppAccess) -> Iterator[str]:
     for url in access.served:
         # By default every app gets a TCP port, even a worker that never listens on it.
         if url.url.startswith("tcp:"):
-            yield f"service port: {_format_url(url)}, if the app accepts connections"
+            yield f"service port: {_format_url(url, url.message)}, if the app accepts connections"
         else:
-            yield f"URL: {_format_url(url)}" + (f" ({url.message})" if url.message else "")
+            yield f"URL: {_format_url(url, url.message)}"
     for url in access.unconfirmed:
         yield f"URL: {_format_url(url)} (not confirmed)"
     if access.curl_command:
@@ -64,5 +64,6 @@ def format_log_excerpt(excerpt: LogExcerpt) -> Iterator[tuple[str, list[str]]]:
         yield f"the end of {tail.name} ({origin}):", [f"| {line}" for line in tail.lines]
 
 
-def _format_url(url: AppUrl) -> str:
-    return url.url if url.public else f"{url.url} (internal networks only)"
+def _format_url(url: AppUrl, remark: str = "") -> str:
+    remarks = "; ".join(filter(None, ("" if url.public else "internal networks only", remark)))
+    return f"{url.url} ({remarks})" if remarks else url.url

@@ -7,6 +7,7 @@ The frontends only identify the client and choose a backend. All access restrict
 apply whichever frontend a request comes through. The frontends pass on what they know in these variables:
 
     txn.internal  set if the client is in one of the internal networks
+    txn.member    set if the client may reach the apps without labels
     txn.scheme    the scheme that the client used, http or https
     txn.plain     set if it is certain that the client has not used TLS, not even to a proxy in front
     txn.host      the requested host name; not set at service ports
@@ -66,6 +67,7 @@ _PARENT_SEGMENT = r"(/|%2f|\x5c|%5c)([.]|%2e){2}(/|%2f|\x5c|%5c|;|$)"
 # HAProxy conditions on the variables that the module's docstring lists.
 _CAME_BY_HOST_NAME = "{ var(txn.host) -m found }"
 _IS_INTERNAL = "{ var(txn.internal) -m found }"
+_IS_MEMBER = "{ var(txn.member) -m found }"
 _IS_PROBE = "{ var(txn.probe) -m found }"
 _IS_PLAIN = "{ var(txn.plain) -m found }"
 _OVER_HTTPS = "{ var(txn.scheme) -m str https }"
@@ -226,7 +228,7 @@ def _render_tcp_port_frontend(settings: IngressSettings, backends: Sequence[Prox
     if binds := list(_render_service_port_binds(settings, backends)):
         yield f"frontend _tcp_ports\n  mode tcp\n  log global\n  log-format '{_TCP_LOG} {_LOGGED_TASK}'"
         yield from binds
-        yield from _render_internal_mark(settings, "tcp-request content")
+        yield from _render_network_marks(settings, "tcp-request content")
         yield "  use_backend %[so_name]"
 
 
@@ -260,7 +262,7 @@ def _render_common_http_rules(context: ProxyContext, backends: Sequence[ProxyBac
     yield f"  timeout client {max([settings.timeout, *stream_timeouts])}s"
 
     yield from _render_client_rules(settings.policy)
-    yield from _render_internal_mark(settings, "http-request")
+    yield from _render_network_marks(settings, "http-request")
     yield from _render_forwarding_headers(settings.policy)
 
 
@@ -323,14 +325,16 @@ def _render_forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
     yield "  http-request set-header X-Forwarded-Proto %[var(txn.scheme)]"
 
 
-def _render_internal_mark(settings: IngressSettings, rule: str) -> Iterator[str]:
-    """Yield the rules that set `txn.internal` for clients in the internal networks.
+def _render_network_marks(settings: IngressSettings, rule: str) -> Iterator[str]:
+    """Yield the rules that set `txn.internal` and `txn.member`, according to the client's address.
 
     `rule` is the directive that begins the rule: `http-request` in HTTP mode, or `tcp-request content` in TCP mode.
     """
-    if settings.internal_networks:
-        yield from (f"  acl internal src {network}" for network in settings.internal_networks)
-        yield f"  {rule} set-var(txn.internal) bool(true) if internal"
+    internal, members = settings.internal_networks, settings.policy.unlabelled_networks
+    for mark, networks in {"internal": internal, "member": internal if members is None else members}.items():
+        if networks:
+            yield from (f"  acl {mark} src {network}" for network in networks)
+            yield f"  {rule} set-var(txn.{mark}) bool(true) if {mark}"
 
 
 # Backends
@@ -383,6 +387,7 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
 def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     """Yield the rules that refuse clients from networks that may not reach a route.
 
+    - If the app has no labels, only the clients in the policy's `unlabelled_networks` are admitted.
     - If the route's service port is public, everybody is admitted.
     - Otherwise clients in the internal networks are admitted. If the route's host names are public
       (`backend.is_public`), outside clients are admitted too, but only when they come by host name.
@@ -391,7 +396,9 @@ def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> I
     """
     route = backend.route
     refuse = "http-request deny" if route.mode == "http" else "tcp-request content reject"
-    if not settings.facts.has_public_port(route):
+    if route.unlabelled:
+        yield f"  {refuse} unless {_IS_MEMBER}"
+    elif not settings.facts.has_public_port(route):
         or_by_name = f" || {_CAME_BY_HOST_NAME}" if backend.is_public and route.hosts else ""
         yield f"  {refuse} unless {_IS_INTERNAL}{or_by_name}"
     if route.networks:

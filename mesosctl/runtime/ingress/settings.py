@@ -8,14 +8,18 @@ Clients reach an app by host name at the HTTP and HTTPS ports, or at the app's o
 
 from __future__ import annotations
 
+import re
 import socket
 from pathlib import Path
 
 import msgspec
 
 from mesosctl.runtime.ingress import listeners
+from mesosctl.runtime.names import routing
 from mesosctl.shared.marathon_model.acme_names import may_order
 from mesosctl.shared.marathon_model.ingress import IngressFacts
+
+_DOCKER_BRIDGE = re.compile(r"docker.*|br-[0-9a-f]{12}")
 
 
 class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -46,6 +50,8 @@ class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
 
     trusted_proxies: tuple[str, ...] = ()
     """The networks whose `X-Forwarded-` headers are trusted."""
+    unlabelled_networks: tuple[str, ...] | None = None
+    """The networks whose clients may reach the apps without labels. None stands for the internal networks."""
     private_ports: bool = False
     """If set, a service port is open to outside clients only if the app's labels explicitly ask for that."""
     strict_headers: bool = False
@@ -144,10 +150,20 @@ def read_settings(file: Path) -> IngressSettings:
     except FileNotFoundError:
         policy = settings.policy
 
+    if policy.unlabelled_networks is not None:
+        networks = (*policy.unlabelled_networks, *_list_docker_networks())
+        policy = msgspec.structs.replace(policy, unlabelled_networks=networks)
+
     addresses = tuple(filter(listeners.can_listen_at, settings.addresses))
     identity = read_identity(file, settings)
     own_address = identity.ip or identity.address
     return msgspec.structs.replace(settings, addresses=addresses, policy=policy, own_address=own_address)
+
+
+def _list_docker_networks() -> list[str]:
+    """Return the networks of this host's Docker bridges. Containers on other hosts come from those hosts' addresses."""
+    routes = routing.read_table()
+    return sorted(str(route.network) for route in routes if route.is_direct and _DOCKER_BRIDGE.fullmatch(route.device))
 
 
 def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIdentity:

@@ -56,7 +56,7 @@ def get_access_settings(route: IngressRoute) -> dict[str, object]:
     `HAPROXY_n_AUTH`, where n is the index of the route's port.
     """
     return {
-        "GROUP": frozenset(route.groups or [INTERNAL]),
+        "GROUP": (frozenset(route.groups or [INTERNAL]), route.unlabelled),
         "AUTH": route.auth,
         "BACKEND_NETWORK_ALLOWED_ACL": frozenset(route.networks),
         "VHOST": bool(route.hosts),

@@ -133,6 +133,8 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
     port: PortNumber | None = None
     """The service port, on which the ingress listens for this route."""
     groups: tuple[Word, ...] = ()
+    unlabelled: bool = False
+    """Whether the app has no `HAPROXY_` label at all. By default, only the cluster itself may then reach the port."""
     mode: Literal["tcp", "http"] = "tcp"
     hosts: Annotated[tuple[HostName, ...], Meta(max_length=50)] = ()
     paths: Annotated[tuple[UrlPath, ...], Meta(max_length=20)] = ()
@@ -525,6 +527,7 @@ def _build_route(
     """Return the route of one port. `fields` has what the port's labels set, and the other fields get defaults."""
     defaults: dict[str, Any] = {
         "port": service_port or None,
+        "unlabelled": not has_labels(app),
         "mode": "http" if _needs_http(fields) or check_protocols & {"HTTP", "MESOS_HTTP"} else "tcp",
         "weight": 1 if "paths" in fields else 0,
         "checked": bool(check_protocols - {"COMMAND"}),

@@ -94,6 +94,7 @@ def add_restrictions(route: IngressRoute, successors: Sequence[IngressRoute]) ->
         route = replace(
             route,
             groups=new.groups if is_narrower else route.groups,
+            unlabelled=new.unlabelled or route.unlabelled,
             networks=new.networks or route.networks,
             auth=new.auth or route.auth,
             allows_plain_auth=(new if new.auth else route).allows_plain_auth,

@@ -17,6 +17,7 @@ from mesosctl.resources.types import Command, Resource
 from mesosctl.support.addresses import is_address
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import list_some
+from mesosctl.tasks.common.source_addresses import list_source_addresses
 from mesosctl.tasks.firewall import closing, opening, rules
 from mesosctl.tasks.firewall.task_port_filter import HAS_TABLE, RULES
 from mesosctl.tasks.firewall.task_port_policy import is_public_address
@@ -64,7 +65,7 @@ def find_address_change(cluster: Cluster, configured: Collection[Host], facts: M
 
 def collect_addresses(cluster: Cluster, hosts: Collection[Host]) -> frozenset[str]:
     """Return the addresses from which these hosts connect to others."""
-    return frozenset(address for host in hosts for address in rules.list_source_addresses(cluster, host))
+    return frozenset(address for host in hosts for address in list_source_addresses(cluster, host))
 
 
 def build_firewall_update(change: AddressChange, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

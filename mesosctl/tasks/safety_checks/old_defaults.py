@@ -58,7 +58,8 @@ def _list_present_values(cluster: Cluster, facts: Mapping[str, Facts], edition: 
     scopes = (scope for host in facts.values() for scope in host.record.settings.scopes.values())
     # Marathon gets the feature for GPUs with every edition.
     applied = {key for scope in scopes for key, stored in scope.items() if stored.value != gpus.FEATURE}
-    return [old for old in old_defaults.list_missing_lines(cluster, edition) if old.key not in applied]
+    missing = [old for old in old_defaults.list_missing_lines(cluster, edition) if old.key not in applied]
+    return [*missing, *_list_unsettled_changes(cluster)]
 
 
 def _would_secure_at_once(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
@@ -69,18 +70,18 @@ def _would_secure_at_once(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     return "secure" in cluster.origins.left_to_defaults and (is_open or not cluster.secure)
 
 
-def _check_later_changes(cluster: Cluster) -> Iterator[Problem]:
-    """Yield a refusal for the defaults that are new to this cluster. The next record then lists them as taken."""
+def _list_unsettled_changes(cluster: Cluster) -> list[OldDefault]:
+    """Return the defaults from after 0.12.0 that would affect the running cluster, and that nobody has chosen yet."""
     record = cluster.record
     if not (record and record.revision):
-        return
+        return []
+    settled = {*record.taken_defaults, *cluster.origins.stated}
+    return [old for old in old_defaults.list_later_changes() if old.key not in settled and old.concerns(cluster)]
 
-    unsettled = [
-        old
-        for old in old_defaults.list_later_changes()
-        if old.key not in record.taken_defaults and old.key not in cluster.origins.stated and old.concerns(cluster)
-    ]
-    if unsettled:
+
+def _check_later_changes(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a refusal for the defaults that are new to this cluster. The next record then lists them as taken."""
+    if unsettled := _list_unsettled_changes(cluster):
         yield _describe_choice(
             cluster,
             "this release has safer defaults, which can take something away from the running cluster",

@@ -110,7 +110,7 @@ class Ingress:
         PRIVATE_NETWORKS,
         ListOf(form.NETWORK, example="10.0.0.0/8"),
         "The networks whose clients may reach internal apps. An app is internal if its label HAPROXY_GROUP is "
-        "`internal` or missing.",
+        "`internal` or missing. Apps without any HAPROXY_ label admit these networks only if you set this key.",
         cautions=[
             Caution(is_added, "Clients in the added network will reach internal apps."),
             Caution(is_removed, "Clients in the removed network may no longer reach internal apps."),

@@ -127,7 +127,8 @@ argument_specs:
               internal_networks:
                 type: list
                 description: The networks whose clients may reach internal apps. An app is internal if its
-                  label HAPROXY_GROUP is C(internal) or missing.
+                  label HAPROXY_GROUP is C(internal) or missing. Apps without any HAPROXY_ label admit these
+                  networks only if you set this key.
                 default:
                   - 127.0.0.0/8
                   - 10.0.0.0/8

@@ -36,7 +36,9 @@ def test_ingress_serves_https_outlives_marathon_and_goes_without_a_trace(make_la
 
         lab.load(cluster.lab, "nginx", ("h1",))
         cluster.mesosctl("app", "apply", "--yes", str(ROOT / "examples" / "nginx.json"))
-        eventually(lambda: "Welcome to nginx!" in page(f"http://{cluster.lab.host('h2').address}:10000"))
+        unlabelled = f"http://{cluster.lab.host('h2').address}:10000"
+        eventually(lambda: "Welcome to nginx!" in cluster.sh("h1", f"curl -s --noproxy '*' {unlabelled} || true"))
+        assert "nginx" not in page(unlabelled), "this machine is not one of the cluster's hosts"
 
         process = cluster.sh("h2", "systemctl show -p MainPID mesos-ingress")
         cluster.edit(lambda document: document.update(ingress={"domains": ["*.apps.example"]}))

@@ -15,7 +15,7 @@ from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import File, Updates
 from mesosctl.tasks.zookeeper.package import PINNED_SHA256, PINNED_VERSION
 from tests.cluster import proxy_site, sites
-from tests.cluster.conftest import Cluster, page
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize
 from tests.cluster.proxy_site import Site
 from tests.cluster.rhel.mock_host import RPMS, mirror_zookeeper, rhel_lab, serve, use_repository
@@ -215,7 +215,7 @@ def test_an_app_runs(cluster: Cluster) -> None:
     address = cluster.lab.host("h1").address
     port = cluster.sh("h1", "docker ps --format '{{.Ports}}'").partition("->")[0].rpartition(":")[2]
     assert "nginx" in get(f"http://{address}:{port}")
-    eventually(lambda: "Welcome to nginx!" in page(f"http://{address}:10000"))
+    eventually(lambda: "Welcome to nginx!" in cluster.sh("h1", f"curl -s --noproxy '*' {address}:10000 || true"))
     cluster.mesosctl("status")
 
 

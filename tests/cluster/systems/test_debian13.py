@@ -11,7 +11,6 @@ from mesosctl.lab import ImageKind, Release, load
 from mesosctl.model import Role
 from mesosctl.tasks.firewall.task_port_filter import HAS_RULES, TABLE
 from tests.cluster import ingress_app
-from tests.cluster.conftest import page
 from tests.cluster.labs import initialized
 from tests.cluster.name_server import gateway
 from tests.conftest import temporary_lab
@@ -84,7 +83,7 @@ def test_packages_come_through_the_proxy(cluster, proxy):
 
 
 def test_the_ingress_serves_a_container_and_a_command(cluster, tmp_path):
-    eventually(lambda: "Welcome to nginx!" in page(f"http://{cluster.entry('h1')}:10000"))
+    eventually(lambda: "Welcome to nginx!" in cluster.sh("h1", "curl -s --noproxy '*' localhost:10000 || true"))
 
     # The command serves only if it can resolve a name of the cluster.
     app = ingress_app.APP | {"cmd": f"getent hosts master.mesos || exit; {ingress_app.APP['cmd']}"}

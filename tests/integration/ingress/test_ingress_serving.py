@@ -176,6 +176,12 @@ class Ingress:
             answer = connection.getresponse()
             return Answer(answer.status, answer.headers, answer.read())
 
+    def admits(self, port, source):
+        try:
+            return self.ask("any", "/admin", port=port, source=source).status == 200
+        except ConnectionError:
+            return False
+
     def certificate(self, name, version=ssl.TLSVersion.TLSv1_3):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
@@ -395,13 +401,7 @@ def test_a_port_with_a_host_name_is_public_only_at_that_name(ingress):
     ingress.deploy("/one-port", tasks, ports=(only,))
 
     def open_ports(source):
-        def is_open(port):
-            try:
-                return ingress.ask("any", "/admin", port=port, source=source).status == 200
-            except ConnectionError:
-                return False
-
-        return list(filter(is_open, (web, metrics, published, only)))
+        return [port for port in (web, metrics, published, only) if ingress.admits(port, source)]
 
     ingress.sync()
     assert (open_ports(OUTSIDE), open_ports(INTERNAL)) == ([published, only], [web, metrics, published, only])
@@ -419,6 +419,21 @@ def test_a_port_with_a_host_name_is_public_only_at_that_name(ingress):
     ingress.configure(policy={})
     ingress.sync()
     assert open_ports(OUTSIDE) == [web, metrics, published, only], "an inventory without the edition stays as it was"
+
+
+@pytest.mark.parametrize("checks", [(), (AppHealthCheck(protocol="HTTP"),)], ids=["tcp", "http"])
+def test_an_app_without_labels_admits_only_its_own_networks(ingress, checks):
+    (task,), port, labelled_port = ingress.tasks(), free_port(), free_port()
+    ingress.configure(EDITION_1 | {"unlabelled_networks": [BALANCER]})
+    app = App(id="/bare", portDefinitions=(PortDefinition(port),), healthChecks=checks)
+    ingress.marathon.set_app(app, task.server_port)
+    ingress.deploy("/labelled", [task], ports=(labelled_port,), group="internal")
+    ingress.sync()
+
+    def list_admitted(port):
+        return [source for source in (INTERNAL, OUTSIDE, BALANCER) if ingress.admits(port, source)]
+
+    assert (list_admitted(port), list_admitted(labelled_port)) == ([BALANCER], [INTERNAL])
 
 
 FORGED = {

@@ -15,7 +15,7 @@ from mesosctl.model import learned
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.settings.problem import InvalidInventory
-from mesosctl.tasks.firewall import rules
+from mesosctl.tasks.common.source_addresses import list_source_addresses
 from mesosctl.tasks.mesos import agent_identity, security
 from mesosctl.tasks.mesos.agent_identity import Fate
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
@@ -225,7 +225,7 @@ def test_a_host_follows_its_name_but_stays_while_the_name_server_is_down(listing
 
 def test_the_firewall_admits_a_new_host_outside_the_run_at_the_address_of_its_name(listing):
     cluster, _ = surveyed(listing(MASTER, "a.corp"), host(MASTER, resolves=DNS), None)
-    assert rules.list_source_addresses(cluster, cluster.hosts[1]) == [AGENT]
+    assert list_source_addresses(cluster, cluster.hosts[1]) == [AGENT]
 
 
 def test_commands_without_a_survey_have_the_addresses_of_the_last_one(listing):
@@ -293,7 +293,7 @@ class TestClusterOfAnEarlierRelease:
         assert addresses(cluster) == ["m.corp", "a.corp"]
         assert not {"ip", "advertise_ip"} & agent_flags(cluster, cluster.hosts[1]).keys()
         assert "LIBPROCESS_SSL_VERIFY_IPADD" not in security.tls_variables(cluster, "/etc")
-        assert rules.list_source_addresses(cluster, cluster.hosts[1]) == [AGENT]
+        assert list_source_addresses(cluster, cluster.hosts[1]) == [AGENT]
         assert not list(check_addresses(cluster, by_name))
 
     def test_a_server_outside_the_run_keeps_its_name(self, listing):

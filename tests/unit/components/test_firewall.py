@@ -24,6 +24,7 @@ from mesosctl.model.origins import Learned
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Command
 from mesosctl.tasks import ports
+from mesosctl.tasks.common.source_addresses import list_source_addresses
 from mesosctl.tasks.firewall import closing, edit, opening, rules
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.safety_checks.firewall import find_refusals
@@ -125,7 +126,7 @@ def test_addresses_are_spelled_as_the_firewall_lists_them() -> None:
         entry="a1.example", ip="FD00:0::3", further_ips=("10.0.0.9", "127.0.1.1"), kind=AddressKind.NAME
     )
     cluster = learned.apply_learned(cluster_of(text), Learned(places=(place,)))
-    assert rules.list_source_addresses(cluster, cluster.host("a1")) == ["fd00::3"]
+    assert list_source_addresses(cluster, cluster.host("a1")) == ["fd00::3"]
 
 
 @pytest.mark.parametrize(

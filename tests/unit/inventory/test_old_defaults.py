@@ -1,5 +1,6 @@
 """A cluster with the defaults of an earlier release changes only when its operator has chosen."""
 
+import json
 import re
 from dataclasses import replace
 
@@ -317,3 +318,21 @@ def test_a_later_change_spares_the_clusters_that_would_not_notice(team, replace_
     replace_default(concerns=lambda cluster: cluster.secure)
 
     team.anna.run("bootstrap -y")
+
+
+@pytest.mark.parametrize("is_kept", [True, False], ids=["kept", "taken"])
+def test_an_ingress_asks_once_who_may_reach_the_apps_without_labels(team, monkeypatch, is_kept):
+    team.check_out(f"{LISTS}ingresses: [a1]\n")
+    with monkeypatch.context() as before:
+        before.setattr(old_defaults, "OLD_DEFAULTS", tuple(old for old in OLD_DEFAULTS if old.edition))
+        team.anna.run("bootstrap -y")
+
+    assert "internal_networks" in team.anna.run("bootstrap -y", 4).text
+    if is_kept:
+        paste_lines(team.anna)
+    team.anna.run("bootstrap -y" if is_kept else "bootstrap -y --accept old-defaults")
+    team.anna.run("plan")
+
+    networks = json.loads(team.hosts.files("a1")["/etc/mesos-ingress/policy.json"])["unlabelled_networks"]
+    assert {host.ip for host in resolve(team.anna).hosts} <= set(networks)
+    assert ("10.0.0.0/8" in networks) is is_kept

@@ -181,4 +181,5 @@ class Handovers:
 
 def _lifts_restriction(before: IngressRoute, after: IngressRoute) -> bool:
     becomes_public = set(before.groups) <= {INTERNAL} and not set(after.groups) <= {INTERNAL}
-    return bool((before.auth and not after.auth) or (before.networks and not after.networks) or becomes_public)
+    admits_more = becomes_public or (before.unlabelled and not after.unlabelled)
+    return bool((before.auth and not after.auth) or (before.networks and not after.networks) or admits_more)

@@ -271,6 +271,8 @@ class Serving:
             yield _apply_finding(_replace(template, url=url, host_name=name), finding)
 
         template = _replace(template, public=settings.has_public_port(port.live.route))
+        if route.unlabelled:
+            template = _replace(template, message="without a HAPROXY_ label, by default only for the cluster's hosts")
         # If the port has a host name, its service port is optional, unless a label sets the service port explicitly.
         if route.hosts and f"HAPROXY_{route.index}_PORT" not in port.app_routes.app.labels:
             template = _replace(template, required=False)
@@ -457,7 +459,7 @@ def _apply_finding(url: AppUrl, finding: _Finding) -> AppUrl:
         url,
         state=finding.state,
         reason=finding.reason,
-        message=finding.message,
+        message=finding.message or url.message,
         hosts=finding.hosts,
         seconds=round(finding.seconds, 1),
     )
