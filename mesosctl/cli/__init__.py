@@ -26,7 +26,6 @@ from mesosctl import __version__
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 lazy from mesosctl.cli import keyboard
 lazy from mesosctl.cli.envelope import print_error_document
-lazy from mesosctl.cli.expiry_warning import warn_of_expiry
 lazy from mesosctl.cli.given_values import check_given_values
 lazy from mesosctl.cli.interrupts import repeat_lost_interrupts, treat_as_interrupt
 lazy from mesosctl.cli.screen import wrap_message
@@ -34,7 +33,6 @@ lazy from mesosctl.cli.ssh_config_warning import print_ssh_config_warnings
 lazy from mesosctl.support.spelling import find_near_names
 lazy from mesosctl.support.text import printable
 lazy from mesosctl.transport.bastions import share_bastions
-lazy from mesosctl.transport.http import certificate_ends
 lazy from mesosctl.transport.logins.prompts import share_prompts
 lazy from mesosctl.transport.pool import share_logins
 
@@ -274,10 +272,6 @@ def root() -> None:
     treat_as_interrupt("SIGINT")
     context.with_resource(repeat_lost_interrupts())
 
-    # All other commands end with a warning if a certificate expires soon. The module `certificate_ends` collects the
-    # expiry dates of the certificates that a command sees. Begin with an empty collection.
-    certificate_ends.forget()
-    context.call_on_close(lambda: warn_of_expiry(context.invoked_subcommand))
     context.call_on_close(print_ssh_config_warnings)
     # Prompt for SSH passwords only if somebody is at the terminal. All connections share the typed passwords.
     context.with_resource(share_prompts(keyboard.read_secret if keyboard.is_attended() else None, keyboard.show_notice))

@@ -48,7 +48,6 @@ from mesosctl.engine.renamed_cluster import FolderChange, finish_renaming, follo
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
-from mesosctl.inspection.seen_certificates import record_certificate_expiry
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.proxy_credentials import ProxyCredentials
@@ -328,17 +327,8 @@ class Session(Events):
         with replace(self.context, action=action).open_run() as run:
             try:
                 yield run
-                record_certificate_expiry(run)
             except KeyboardInterrupt:
                 run.report.interrupted = True
-
-    def record_expiry_dates(self) -> None:
-        """Read when the hosts' certificates expire, for the warning that is printed when the command ends.
-
-        `Session.run` reads the dates too, so this method is only for commands that do not call `Session.run`.
-        """
-        with replace(self.context, action="look at").open_run() as run:
-            record_certificate_expiry(run)
 
     def status(self) -> ClusterStatus:
         """Ask the hosts what runs on them. If this machine turns out to be out of date, catch up and ask again."""

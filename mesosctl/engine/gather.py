@@ -61,7 +61,6 @@ from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.packages.tools import PROGRAMS
 from mesosctl.tasks.proxy.overrides.kinds import SEARCHED_PATHS
-from mesosctl.transport.http import certificate_ends
 
 TOPICS = {
     "accounts": accounts,
@@ -134,8 +133,6 @@ def gather(
         raise make_connection_lost_error(host.name)
 
     gathered = mark_not_gathered(reader.build_facts(), *skipped)
-    # Record when the host's certificates expire, so that the command can print a warning before it exits.
-    certificate_ends.record_expiries(host.name, gathered.certificates)
     if deep:
         omitted = [Extra.PACKAGES, Extra.SOURCES]
         if not prerequisites:

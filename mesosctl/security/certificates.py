@@ -23,8 +23,6 @@ lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from mesosctl.model.vault import HostCertificate, Identity
 
 CA_LIFETIME = timedelta(days=20 * 365)
-HOST_CERTIFICATE_LIFETIME = timedelta(days=800)
-"""How long a host's certificate is valid. Browsers refuse certificates that are valid for more than 825 days."""
 CLOCK_SKEW_ALLOWANCE = timedelta(days=1)
 """How far a certificate is backdated, so that a host whose clock is behind accepts it."""
 
@@ -48,7 +46,7 @@ def create_ca(cluster: str, now: datetime) -> Identity:
     )
 
     builder = (
-        _start_certificate(name, name, key, now, CA_LIFETIME)
+        _start_certificate(name, name, key, now, now + CA_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(usage, critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
@@ -57,20 +55,24 @@ def create_ca(cluster: str, now: datetime) -> Identity:
 
 
 def issue_certificate(
-    ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True
+    ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True, until: datetime | None = None
 ) -> HostCertificate:
     """Create a key and a certificate for a host with these names and addresses, signed by `ca`.
 
     The first name becomes the subject. The certificate is always valid for a TLS server. With `as_client`, it is also
     valid for a TLS client, which ZooKeeper servers need in order to connect to each other.
+
+    By default it lasts as long as the CA, because no host has the key to renew it.
     """
+    # An expired CA must still be able to sign, until a rotation has replaced it.
+    until = until or max(read_expiry(ca), now)
     ca_certificate = x509.load_pem_x509_certificate(ca.certificate.encode())
     key = _generate_key()
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if as_client else [])]
     ca_key_identifier = ca_certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
 
     builder = (
-        _start_certificate(_make_x509_name(names[0]), ca_certificate.subject, key, now, HOST_CERTIFICATE_LIFETIME)
+        _start_certificate(_make_x509_name(names[0]), ca_certificate.subject, key, now, until)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(x509.SubjectAlternativeName([_make_alternative_name(name) for name in names]), critical=False)
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)
@@ -79,7 +81,11 @@ def issue_certificate(
         )
     )
     identity = _sign_certificate(builder, key, signing_key=_load_private_key(ca))
-    return HostCertificate(identity, keystore="", names=names, until=(now + HOST_CERTIFICATE_LIFETIME).timestamp())
+    return HostCertificate(identity, keystore="", names=names, until=until.timestamp())
+
+
+def read_expiry(identity: Identity) -> datetime:
+    return x509.load_pem_x509_certificate(identity.certificate.encode()).not_valid_after_utc
 
 
 def adopt_certificate(identity: Identity, authorities: str) -> HostCertificate | None:
@@ -200,7 +206,7 @@ def _make_alternative_name(name: str) -> x509.GeneralName:
 
 
 def _start_certificate(
-    subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, lifetime: timedelta
+    subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, until: datetime
 ) -> x509.CertificateBuilder:
     """Return a builder with the fields that all our certificates have. The caller adds the extensions."""
     return (
@@ -210,7 +216,7 @@ def _start_certificate(
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(now.astimezone(UTC) - CLOCK_SKEW_ALLOWANCE)
-        .not_valid_after(now.astimezone(UTC) + lifetime)
+        .not_valid_after(until.astimezone(UTC))
     )
 
 

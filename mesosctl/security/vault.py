@@ -11,7 +11,7 @@ import json
 import secrets
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -41,8 +41,6 @@ from mesosctl.security import certificates, vault_merge
 
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
-RENEW_BEFORE_EXPIRY = timedelta(days=400)
-"""A certificate is renewed as soon as its remaining lifetime is shorter than this."""
 ROLES_WITH_CERTIFICATE = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
@@ -178,7 +176,7 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
     """Return the vault with all the certificates that the cluster's hosts need.
 
     If `vault` is None, a CA and passwords are generated first. A new certificate is issued if the current certificate
-    is missing, has wrong names or expires soon. That is only possible if this machine has the CA's key. The
+    is missing, has wrong names or expires before the CA. That is only possible if this machine has the CA's key. The
     certificates of hosts that have left the cluster are revoked.
 
     `domains` are the domain names that the ingress serves.
@@ -294,12 +292,14 @@ def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) 
 
 
 def _renew_if_due(vault: Vault, need: NeededCertificate, now: datetime) -> HostCertificate | None:
-    """Return the holder's certificate. Issue a new one if it is missing, has wrong names or expires soon.
+    """Return the holder's certificate. Issue a new one if it is missing, has wrong names or expires before the CA.
+
+    Releases up to 0.12.0 issued certificates for 800 days.
 
     If this machine lacks the CA's key, nothing can be issued, and the result is the current certificate or None.
     """
     current, signer = vault.hosts.get(need.holder), vault.signer
-    if not signer or need.is_met_by(current, now + RENEW_BEFORE_EXPIRY):
+    if not signer or need.is_met_by(current, certificates.read_expiry(signer)):
         return current
 
     # Postpone the renewal while a new CA is replacing a CA whose key was lost. Some hosts may not trust the new CA yet.

@@ -1,8 +1,4 @@
-"""Decides which of a cluster's certificates expire soon, and builds the warning about them.
-
-This module is deliberately not in the package `mesosctl.model`. Every HTTP client imports this module, and importing
-that large package would slow down commands that do not need it.
-"""
+"""Decides which of a cluster's certificates expire soon, and builds the warning about them."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
@@ -13,7 +9,6 @@ from mesosctl.support.text import host_list, plural, printable
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
 BROWSER, KEYSTORE = "browser", "keystore"
 """The kinds of `browser_certificate`, and of the certificate in a keystore that the operator has given Marathon."""
-INGRESS_FIX = "renew its file if it is in ingress.certificates, then mesosctl bootstrap"
 
 WARNING_PERIOD = timedelta(days=90)
 """How long before its expiry a certificate is reported."""

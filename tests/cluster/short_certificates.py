@@ -3,7 +3,7 @@ END, in seconds since the epoch. It replaces only those of the hosts in MESOSCTL
 
 import os
 import sys
-from datetime import timedelta
+from datetime import UTC, datetime
 
 from mesosctl import cli
 from mesosctl.security import certificates, vault
@@ -16,11 +16,10 @@ def provide_short_certificate(stored, need, now):
     if need.is_met_by(current, now) and not (is_selected and current.until > end + 1):
         return current
 
-    certificates.HOST_CERTIFICATE_LIFETIME = timedelta(seconds=end - now.timestamp())
-    return certificates.issue_certificate(stored.signer, need.names, now, as_client=need.is_for_server)
+    until = datetime.fromtimestamp(end, UTC)
+    return certificates.issue_certificate(stored.signer, need.names, now, as_client=need.is_for_server, until=until)
 
 
 if __name__ == "__main__":
     vault._renew_if_due = provide_short_certificate
-    vault.RENEW_BEFORE_EXPIRY = timedelta(0)
     cli.main(sys.argv[2:])

@@ -208,10 +208,6 @@ def _run_checks(
             session.cluster, selection, parallel=session.options.parallel, tell=record_result, known_facts=server_facts
         )
 
-    if session.cluster.mesos.tls:
-        # When the command ends, it warns about expiring certificates, but only if this process has seen their dates.
-        # The checks ran in other processes, so read the expiry dates here too.
-        session.record_expiry_dates()
     return sorted(results, key=lambda result: order.get(result.host, len(order))), omissions
 
 

@@ -27,6 +27,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.security import vault
+from mesosctl.security.certificates import read_expiry
 from mesosctl.support.refused_logins import is_refused_login
 from mesosctl.support.text import MAX_LISTED_NAMES, plural
 from mesosctl.tasks.common import configuration_directory, set_aside
@@ -250,9 +251,10 @@ def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     rotation of the passwords.
     """
     stored = vault.read(ClusterState(cluster.state_dir))
-    certified = stored.hosts if stored else {}
-    for name, certificate in certified.items():
-        if cause := _check_expiry(datetime.fromtimestamp(certificate.until, UTC), name, BOOTSTRAP, now):
+    for name, certificate in stored.hosts.items() if stored else ():
+        expiry = datetime.fromtimestamp(certificate.until, UTC)
+        ends_with_ca = stored and expiry >= read_expiry(stored.generations[0].authority)
+        if cause := _check_expiry(expiry, name, "mesosctl secure --rotate" if ends_with_ca else BOOTSTRAP, now):
             yield cause
 
     if cluster.moving:

@@ -43,7 +43,6 @@ from mesosctl.tasks.mesos.releases import FORMER_LINK
 from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
-from mesosctl.transport.http import certificate_ends
 
 UNKNOWN_VERSION = "unknown version"
 _OFFER_SECONDS = 5
@@ -231,9 +230,6 @@ def gather_status(run: Run) -> ClusterStatus:
         else HostStatus(host=host.name, failure=run.report.hosts[host.name].failure)
         for host in run.hosts
     )
-    # Remember when the certificates expire, for a warning at the end of the command.
-    for host in hosts:
-        certificate_ends.record_expiries(host.host, host.certificates)
 
     probes = [component.probe for component in COMPONENTS if component.probe.summary_key]
     healths = {probe.summary_key: probe.judge(cluster, hosts) for probe in probes}

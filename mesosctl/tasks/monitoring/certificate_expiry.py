@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem, Severity
 from mesosctl.security.certificates import read_dns_names
-from mesosctl.support.expiry import AUTHORITY, BROWSER, HOST, INGRESS, INGRESS_FIX, KEYSTORE, Expiry, find_expiring
+from mesosctl.support.expiry import AUTHORITY, BROWSER, HOST, INGRESS, KEYSTORE, Expiry, find_expiring
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.common.local_http import make_handshake_command
 from mesosctl.tasks.marathon import browser_certificate, own_keystore
@@ -142,7 +142,11 @@ def report_expiring_certificates(
     The problem is a warning, or an error once the certificate has expired.
     """
     problems: list[Problem] = []
-    for expiring in find_expiring(expiries_by_host, now or datetime.now(UTC)):
+    warnings = list(find_expiring(expiries_by_host, now or datetime.now(UTC)))
+    ca_left = next((warning.left for warning in warnings if warning.kind == AUTHORITY), None)
+    for expiring in warnings:
+        if expiring.kind != AUTHORITY and expiring.left == ca_left:
+            continue  # It ends with the CA, so only replacing the CA helps.
         problem_id = "authority" if expiring.kind == AUTHORITY else "certificate"
         fix = _suggest_fix(cluster, expiring.kind)
         severity = Severity.ERROR if expiring.has_expired else Severity.WARNING
@@ -152,7 +156,7 @@ def report_expiring_certificates(
 
 def _suggest_fix(cluster: Cluster, kind: str) -> str:
     if kind == INGRESS:
-        return INGRESS_FIX
+        return "renew its file if it is in ingress.certificates, then mesosctl bootstrap"
     if kind == BROWSER:
         return "replace the file of browser_certificate, then mesosctl bootstrap"
     if kind == KEYSTORE:

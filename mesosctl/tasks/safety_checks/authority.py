@@ -15,7 +15,8 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN_CA_KEY_ADVICE, OBTAIN_SECRETS_ADVICE, Authority, Vault, parse_authorities
 from mesosctl.problems import Problem, Severity
-from mesosctl.security.vault import RENEW_BEFORE_EXPIRY, list_needed_certificates
+from mesosctl.security.certificates import read_expiry
+from mesosctl.security.vault import list_needed_certificates
 from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
 from mesosctl.tasks.sections.ingress import Ingress
@@ -169,29 +170,30 @@ def check_secrets_may_be_generated(cluster: Cluster, reached: Collection[str]) -
 
 def check_certificates_can_be_issued(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
     """Refuse a run if some of these hosts urgently need a new certificate, and this machine lacks the CA's key."""
-    if urgent := _find_unrenewable_hosts(cluster, hosts, URGENT_RENEWAL):
+    if urgent := _find_unrenewable_hosts(cluster, hosts, datetime.now(UTC) + URGENT_RENEWAL):
         yield Problem(AUTHORITY_KEY, urgent, f"needs a new certificate, and {_NO_KEY}", OBTAIN_CA_KEY_ADVICE)
 
 
 def warn_of_postponed_work(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
     """Yield warnings about an unfinished rotation, and about renewals that need a machine with the CA's key."""
+    if not (vault := cluster.vault):
+        return
     yield from (replace(problem, severity=Severity.WARNING) for problem in check_rotation_can_continue(cluster))
-    if cluster.vault and cluster.vault.rotating and cluster.vault.newest.authority.key:
+    if vault.rotating and vault.newest.authority.key:
         what, fix = "a rotation is unfinished", "to finish it, run: mesosctl secure --rotate"
         yield Problem(AUTHORITY_KEY, (), what, fix, severity=Severity.WARNING)
-    if due := _find_unrenewable_hosts(cluster, hosts, RENEW_BEFORE_EXPIRY):
+    if due := _find_unrenewable_hosts(cluster, hosts, read_expiry(vault.generations[0].authority)):
         what = f"its certificate is due for renewal, but {_NO_KEY}"
         fix = "run `mesosctl bootstrap` on a machine that has the key"
         yield Problem(AUTHORITY_KEY, due, what, fix, severity=Severity.WARNING)
 
 
-def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: timedelta) -> tuple[str, ...]:
-    """Return the names among `hosts` whose certificate is missing, or expires within `margin` from now.
+def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], until: datetime) -> tuple[str, ...]:
+    """Return the names among `hosts` whose certificate is missing, or expires before `until`.
 
     The result is empty if this machine has the CA's key, because it can then issue new certificates.
     """
     vault = cluster.vault
-    until = datetime.now(UTC) + margin
     if not vault or vault.signer:
         return ()
 

@@ -14,7 +14,7 @@ import http.client
 import json
 import socket
 import ssl
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -22,11 +22,10 @@ from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.shared import client_tls
-from mesosctl.support.expiry import AUTHORITY, BROWSER, HOST, INGRESS, WARNING_PERIOD, Expiry
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport import TransportError
-from mesosctl.transport.http import certificate_ends, server_time
+from mesosctl.transport.http import server_time
 
 _FIREWALL_HINT = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
 
@@ -119,8 +118,6 @@ class HttpClient:
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _load_tls_context(ca_file, authorities) if parts.scheme == "https" else None
-        self._has_own_authorities = bool(ca_file or authorities)
-        self._is_from_inventory = bool(authorities)
         self._dial = dial or dial_directly
         self._advice = advice or {}
         self._renew = renew
@@ -256,25 +253,18 @@ class HttpClient:
         return self._open_socket()
 
     def _open_socket(self) -> socket.socket:
-        """Connect to the server. For HTTPS, also do the TLS handshake and record when the certificate expires."""
+        """Connect to the server. For HTTPS, also do the TLS handshake."""
         connection = self._dial(self._host, self._port)
         connection.settimeout(ANSWER_SECONDS)
         if self._tls is None:
             return connection
 
         try:
-            secured = self._tls.wrap_socket(connection, server_hostname=self._host)
+            return self._tls.wrap_socket(connection, server_hostname=self._host)
         except BaseException:
             with suppress(OSError):
                 connection.close()
             raise
-        certificate_ends.record_expiries(
-            self._host,
-            _read_certificate_expiries(
-                secured, has_own_authorities=self._has_own_authorities, is_from_inventory=self._is_from_inventory
-            ),
-        )
-        return secured
 
     def _make_transport_error(self, error: Exception) -> TransportError:
         """Return the TransportError for an exception, with the caller's `advice` as its fix.
@@ -346,37 +336,6 @@ def _load_tls_context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
         raise MesosctlError(
             f"cannot be read as certificates in PEM: {reason}", where=str(ca_file), fix="correct --ca-file"
         ) from None
-
-
-def _read_certificate_expiries(
-    connection: ssl.SSLSocket, *, has_own_authorities: bool, is_from_inventory: bool
-) -> Iterator[Expiry]:
-    """Yield when a server's verified certificate expires, so that the command can warn if that is soon.
-
-    `has_own_authorities` is true if the caller supplied the CAs, rather than using the system's. In that case, the
-    expiry time of the CA that signed the certificate is yielded too. `is_from_inventory` is true if they are the
-    CAs of an inventory's cluster.
-    """
-    certificate: dict[str, Any] = connection.getpeercert() or {}
-    since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
-    # The cluster's servers have an IP address in their certificates. Marathon's `browser_certificate` rarely has one.
-    if not is_from_inventory and all(kind == "DNS" for kind, _ in certificate.get("subjectAltName", ())):
-        yield Expiry(BROWSER, until)
-        return
-    if not has_own_authorities:
-        # The kind of an `Expiry` decides how early the warning begins. For the kind HOST, it begins 90 days
-        # (`WARNING_PERIOD`) before the expiry. But the server may be a proxy with an ACME certificate that is valid for
-        # only 90 days, which would cause a warning from the first day. So a short-lived certificate gets the kind
-        # INGRESS, whose warning begins later.
-        is_short_lived = until - since <= WARNING_PERIOD.total_seconds()
-        yield Expiry(INGRESS if is_short_lived else HOST, until)
-        return
-
-    yield Expiry(HOST, until)
-    trusted: list[dict[str, Any]] = connection.context.get_ca_certs()
-    signers = (authority for authority in trusted if authority["subject"] == certificate["issuer"])
-    if ca_expiry_times := [int(ssl.cert_time_to_seconds(signer["notAfter"])) for signer in signers]:
-        yield Expiry(AUTHORITY, max(ca_expiry_times))
 
 
 def _has_expired(error: Exception) -> bool:

@@ -136,13 +136,12 @@ def test_neither_expiry_nor_a_stopped_cluster_ends_a_task(cluster):
     load_image(cluster.lab, IMAGE, IMAGES[IMAGE])
     end = time.time() + VALID_SECONDS
     install(cluster, end)
-    warning = deploy(cluster)
-    say(f"deployed, {end - time.time():.0f} s before the expiry:\n{warning}")
+    deployed = deploy(cluster)
+    say(f"deployed, {end - time.time():.0f} s before the expiry:\n{deployed}")
     eventually(lambda: bool(in_writer(cluster, "cat /tmp/written")))
     before, ids = processes(cluster), task_ids(cluster)
-    over_ssh = cluster.mesosctl("exec", "true").stderr
     doctor = cluster.mesosctl("doctor", expect=ExitCode.FAILED).stdout
-    say(f"{end - time.time():.0f} s before the expiry:\n{over_ssh}{doctor}")
+    say(f"{end - time.time():.0f} s before the expiry:\n{doctor}")
 
     time.sleep(max(0.0, end + 1 - time.time()))
     cluster.sh("h2", "systemctl restart --no-block mesos-agent")
@@ -167,8 +166,7 @@ def test_neither_expiry_nor_a_stopped_cluster_ends_a_task(cluster):
     assert_unharmed(cluster, before, "renewed and started")
     assert task_ids(cluster) == ids
     assert len(before) == len(ids) == 8
-    assert "the certificate expires in 0 days" in warning
-    assert "the certificate expires in 0 days" in over_ssh
+    assert "certificate expires soon" in doctor
     assert "3 of 3 agents ran a test task" in doctor
     assert "certificate has expired" in refusal
     assert "App names and VIPs will stop working" in stop.stdout

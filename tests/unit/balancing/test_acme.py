@@ -27,13 +27,13 @@ from mesosctl.tasks.status import HostStatus
 
 SHOP, DIRECTORY = "shop.example", "https://127.0.0.1:1/dir"
 AUTHORITY = certificates.create_ca("test", datetime.now(UTC))
-LIFETIME = (certificates.HOST_CERTIFICATE_LIFETIME + certificates.CLOCK_SKEW_ALLOWANCE).total_seconds()
+VALIDITY = timedelta(days=800)
+LIFETIME = (VALIDITY + certificates.CLOCK_SKEW_ALLOWANCE).total_seconds()
 
 
 def chain_for(*names, at=None):
-    return "".join(
-        certificates.issue_certificate(AUTHORITY, names, datetime.fromtimestamp(at or time.time(), UTC)).identity
-    )
+    now = datetime.fromtimestamp(at or time.time(), UTC)
+    return "".join(certificates.issue_certificate(AUTHORITY, names, now, until=now + VALIDITY).identity)
 
 
 class Host:

@@ -189,7 +189,7 @@ def test_own_certificates_need_their_key_and_are_watched(tmp_path):
         assert (
             len(
                 certificate_expiry.report_expiring_certificates(
-                    cluster, installed, now + certificates.HOST_CERTIFICATE_LIFETIME - timedelta(days)
+                    cluster, installed, now + certificates.CA_LIFETIME - timedelta(days)
                 )
             )
             == count

@@ -288,7 +288,10 @@ def test_only_the_authority_that_signed_counts_and_no_key_is_sent(tmp_path):
     assert b"PRIVATE" not in base64.b64decode(word)
     host, signer = certificate_expiry.parse_certificate_answers([word])
     assert (host, signer.kind) == (Expiry("host", int(own.until)), "authority")
-    assert signer.until > host.until
+    assert signer.until == host.until
+
+    (problem,) = certificate_expiry.report_expiring_certificates(cluster, {"a1": (host, signer)}, host.end)
+    assert problem.id == "authority"
 
 
 @pytest.mark.parametrize(
@@ -313,7 +316,7 @@ def test_certificates_are_reported_90_days_ahead(kind, days, green, words):
 
 @pytest.mark.parametrize(("days", "faulty"), [(3, set()), (-1, {"a1"})])
 def test_only_an_expired_certificate_keeps_doctor_from_probing(days, faulty):
-    made = NOW + timedelta(days=days) - certificates.HOST_CERTIFICATE_LIFETIME
+    made = NOW + timedelta(days=days) - certificates.CA_LIFETIME
     own = certificates.issue_certificate(certificates.create_ca("c", made), ("a1",), made)
     causes = diagnose(CLUSTER, {}, [], ClusterStatus(hosts=()), certificates={"a1": own.identity.certificate})
     assert [cause.id for cause in causes] == ["certificate"]

@@ -4,7 +4,7 @@ import io
 import re
 import ssl
 from dataclasses import replace
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from unittest.mock import Mock
 
 import pytest
@@ -17,7 +17,7 @@ from mesosctl.inspection.ssh_keys import KeyOccurrence, KeySearch, Section
 from mesosctl.inventory import load
 from mesosctl.model.vault import OPERATOR, fingerprint
 from mesosctl.operations.access import revocation
-from mesosctl.security import vault
+from mesosctl.security import certificates, vault
 from mesosctl.tasks.record.revision import PASSWORDS, RECORD, RESOURCE_NAMES
 from mesosctl.transport.http.client import HttpClient, Login
 from tests.helpers.toolkit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
@@ -118,9 +118,27 @@ def test_a_clone_revokes_a_dead_host_and_a_stale_machine_keeps_that(team):
     assert revoked(team, "s1") == [certificate(team, "a2")]
 
 
-def test_a_renewal_waits_for_the_key(team, monkeypatch):
-    monkeypatch.setattr("mesosctl.tasks.safety_checks.authority.RENEW_BEFORE_EXPIRY", timedelta(days=900))
+def test_short_certificates_are_replaced_once_by_a_machine_with_the_key(team, monkeypatch):
+    short_end = (datetime.now(UTC) + timedelta(days=800)).replace(microsecond=0)
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(certificates, "read_expiry", lambda ca: short_end)
+        team.anna.run("secure --rotate -y")
     assert "due for renewal" in team.ci.run("plan").text
+
+    team.anna.run("bootstrap -y")
+
+    stored = vault.read(team.anna.state)
+    assert {certified.until for certified in stored.hosts.values()} == {
+        certificates.read_expiry(stored.signer).timestamp()
+    }
+    assert "due for renewal" not in team.ci.run("plan").text
+    team.anna.run("plan")
+
+
+def test_an_expired_ca_still_signs():
+    now = datetime.now(UTC)
+    expired = certificates.create_ca("old", now - certificates.CA_LIFETIME - timedelta(days=30))
+    assert certificates.issue_certificate(expired, ("a1",), now).until == now.timestamp()
 
 
 def test_the_others_follow_a_rotation_without_an_import(team):

@@ -1,6 +1,5 @@
-"""A command with nothing but a login warns of a certificate that expires soon, and never accepts an expired one."""
+"""How certificates that expire are reported. A command never accepts an expired one."""
 
-import json
 import ssl
 import threading
 from collections.abc import Iterator
@@ -39,29 +38,12 @@ def marathon(authority: Authority, days: float) -> Iterator[str]:
         server.shutdown()
 
 
-def ask(tmp_path, capsys, *, host_days: float, authority_days: float = 999) -> tuple[int, str, str]:
-    authority = Authority(tmp_path, authority_days)
+def ask(tmp_path, capsys, *, host_days: float) -> tuple[int, str, str]:
+    authority = Authority(tmp_path, 999)
     with marathon(authority, host_days) as url, pytest.raises(SystemExit) as ended:
         main(["api", "/v2/info", "--marathon", url, "--ca-file", str(authority.file)])
     out, err = capsys.readouterr()
     return ended.value.code, out, " ".join(err.split())
-
-
-@pytest.mark.parametrize(
-    ("days", "warning"),
-    [
-        ({"host_days": 90.5}, ""),
-        ({"host_days": 89.5}, "warning: 127.0.0.1: the certificate expires in 89 days"),
-        (
-            {"host_days": 500, "authority_days": 30.5},
-            "warning: 127.0.0.1: the certificate authority expires in 30 days",
-        ),
-    ],
-)
-def test_the_warning_begins_90_days_ahead_and_leaves_the_output_alone(tmp_path, capsys, days, warning):
-    code, out, err = ask(tmp_path, capsys, **days)
-    assert (code, json.loads(out)) == (0, {})
-    assert err.partition(",")[0] == warning
 
 
 @pytest.mark.parametrize(("days", "end"), [(10, "2030-01-11"), (60, "2030-01-11 (a1; later on the other hosts)")])
