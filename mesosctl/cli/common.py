@@ -136,7 +136,7 @@ accept_side_effects_option = click.option(
     "--accept",
     "accepted",
     metavar="ID",
-    type=click.Choice(["downgrade", "other-edits", *_LOSSES]),
+    type=click.Choice(["downgrade", "old-defaults", "other-edits", *_LOSSES]),
     multiple=True,
     help="Continue despite the refusal or loss with this id. `downgrade` installs this mesosctl's version although the "
     "cluster runs a newer one, and `other-edits` also applies risky edits of the inventory. Repeatable.",

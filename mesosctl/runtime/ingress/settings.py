@@ -14,8 +14,8 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime import routing
 from mesosctl.runtime.ingress import listeners
-from mesosctl.runtime.names import routing
 from mesosctl.shared.marathon_model.acme_names import may_order
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 

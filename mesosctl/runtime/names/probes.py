@@ -20,7 +20,8 @@ from enum import Enum, auto
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
-from mesosctl.runtime.names import messages, namespaces, routing
+from mesosctl.runtime import routing
+from mesosctl.runtime.names import messages, namespaces
 from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import probe_address

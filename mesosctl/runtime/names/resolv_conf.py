@@ -17,7 +17,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from mesosctl.runtime.names import published, routing
+from mesosctl.runtime import routing
+from mesosctl.runtime.names import published
 from mesosctl.runtime.names.settings import NamesSettings
 
 UPLINK_FILES = ("/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf")

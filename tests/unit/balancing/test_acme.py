@@ -361,7 +361,7 @@ def test_only_ingress_hosts_get_the_acme_client(tmp_path):
     assert "dehydrated" not in packages(names_service)
 
 
-@pytest.mark.parametrize(("days_left", "is_renewed"), [(401, False), (399, True), (-1, True)])
+@pytest.mark.parametrize(("days_left", "is_renewed"), [(certificates.CA_LIFETIME.days, False), (799, True), (-1, True)])
 def test_bootstrap_renews_the_certificate_from_the_clusters_authority(days_left, is_renewed, tmp_path):
     cluster = inventory("", tmp_path).cluster
     old = replace(cluster.vault.hosts["ingress@h2"], until=(datetime.now(UTC) + timedelta(days_left)).timestamp())

@@ -11,9 +11,10 @@ import pytest
 
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
+from mesosctl.runtime import routing
 from mesosctl.runtime.docker.create import ContainerSettings, build_create_request
 from mesosctl.runtime.marathon.api.names import NameTable
-from mesosctl.runtime.names import records, resolv_conf, routing, unbound
+from mesosctl.runtime.names import records, resolv_conf, unbound
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.identity import identify_agent
 from mesosctl.runtime.names.published import ContainerResolver

@@ -18,6 +18,7 @@ LAYERS = (
         "posix_acl",
         "sandbox_files",
         "server_address",
+        "routing",
         "socket_tables",
         "container_rights",
         "probe_names",

@@ -1,4 +1,4 @@
-"""Reads the kernel's IPv4 routes, so that mesos-names can check its network. Nothing here sends a packet."""
+"""Reads the kernel's IPv4 routes. Nothing here sends a packet."""
 
 from __future__ import annotations
 
