@@ -54,8 +54,8 @@ class Default:
     value: Any
     """The value, in the type of the cluster's corresponding field. The value of a flag is a string."""
     needs: tuple[Requirement, ...] = ()
-    role: Role | None = None
-    """The role that the default is for. A cluster without this role gets neither the default nor a note about it."""
+    applies_to: Callable[[DeclaredCluster], object] = lambda cluster: True
+    """Whether a cluster has what the key is about. Any other cluster gets neither the default nor a note about it."""
 
     @property
     def path(self) -> KeyPath:
@@ -76,6 +76,10 @@ def _has_no_host_in_names_network(cluster: DeclaredCluster) -> bool:
             if ip_address(host.address) in network:
                 return False
     return True
+
+
+def _has_ingress(cluster: DeclaredCluster) -> bool:
+    return bool(cluster.with_role(Role.INGRESS))
 
 
 def _has_usual_principal(cluster: DeclaredCluster) -> bool:
@@ -137,12 +141,13 @@ DEFAULTS = (
         True,
         (_require_capability(Capability.NAMES), _HAS_MARATHON, _AGENTS_NEED_NO_SHARED_PASSWORD, _FREE_NETWORK),
     ),
-    Default("ingress.private_ports", True, role=Role.INGRESS),
-    Default("ingress.strict_headers", True, role=Role.INGRESS),
-    Default("ingress.strict_paths", True, role=Role.INGRESS),
-    Default("ingress.cookie_per_app", True, role=Role.INGRESS),
+    Default("ingress.private_ports", True, applies_to=_has_ingress),
+    Default("ingress.strict_headers", True, applies_to=_has_ingress),
+    Default("ingress.strict_paths", True, applies_to=_has_ingress),
+    Default("ingress.cookie_per_app", True, applies_to=_has_ingress),
     Default("docker.live_restore", True, (_require_capability(Capability.DOCKER_RESTART),)),
     Default("mesos.quick_detection", True, (_require_capability(Capability.QUICK_DETECTION),)),
+    Default("mesos.authentication.operators", "all", applies_to=lambda cluster: cluster.mesos.authentication),
     Default("marathon.secrets", True, (_SUPPORTS_SECRETS,)),
     Default("marathon.flags.mesos_role", "marathon"),
     Default("marathon.flags.mesos_authentication_principal", "marathon", (_USUAL_PRINCIPAL,)),
@@ -190,15 +195,14 @@ def _read_cached_record(cluster: DeclaredCluster) -> Record | None:
 def _with_defaults(cluster: DeclaredCluster, withheld: Collection[str]) -> DeclaredCluster:
     """Return the cluster with all defaults except the `withheld` keys. `origins` records what became of each.
 
-    A default is skipped if the inventory sets its key, or if it is for a role that no host has.
+    A default is skipped if the inventory sets its key, or if it does not apply to the cluster.
     """
     applied, left_out = set(), []
     for default in DEFAULTS:
         if default.is_removed_flag(cluster):
             cluster = _with_setting(cluster, default.path, None)
 
-        lacks_role = default.role and not cluster.with_role(default.role)
-        if default.key in cluster.origins.stated or default.key in withheld or lacks_role:
+        if default.key in cluster.origins.stated or default.key in withheld or not default.applies_to(cluster):
             continue
 
         unmet = next((need for need in default.needs if not need.is_met(cluster)), None)

@@ -18,7 +18,8 @@ def json_schema() -> dict[str, Any]:
         *sections, name = default.path
         keys = schema["properties"]
         for section_name in sections:
-            keys = keys[section_name].get("properties", {})  # flags have no schemas of their own
+            described = keys[section_name].get("anyOf", [keys[section_name]])[0]  # a section that may be null
+            keys = described.get("properties", {})  # flags have no schemas of their own
         if name in keys:
             keys[name]["default"] = list(default.value) if isinstance(default.value, tuple) else default.value
 

@@ -144,8 +144,11 @@ class Authentication:
     agents: str | None = setting(
         None,
         form.PRINCIPAL,
-        "The principal with which agents authenticate. Default: they need none.",
-        cautions=[Caution(is_removed, "Any machine will be able to register as an agent.")],
+        "The principal with which agents authenticate. Required without `secure`; `null` admits any agent.",
+        cautions=[
+            Caution(is_removed, "Any machine will be able to register as an agent."),
+            Caution(is_added, "An agent that has not restarted with this credential will be locked out."),
+        ],
     )
     marathon: str | None = setting(None, form.PRINCIPAL, "The principal that Marathon registers with.")
     """With None, Marathon registers without a principal."""
@@ -199,9 +202,12 @@ class Tls:
     ca: str | None = setting(
         None,
         form.CERTIFICATES,
-        "CA certificates for verifying servers. Without them, servers are not verified.",
+        "CA certificates for verifying servers. Required; with `null`, servers are not verified.",
         example="tls/ca.pem",
-        cautions=[Caution(is_removed, "Servers will no longer be verified.")],
+        cautions=[
+            Caution(is_removed, "Servers will no longer be verified."),
+            Caution(lambda old, new: bool(new and not old), "Hosts that fail verification will be locked out."),
+        ],
     )
     """Holds the certificates as PEM, not the path of their file."""
 

@@ -95,6 +95,12 @@ OLD_DEFAULTS = (
         concerns=lambda cluster: cluster.proxy.has_login,
     ),
     OldDefault(
+        "mesos.authentication.operators",
+        "changes",
+        "anybody can read the tasks' logs and variables",
+        concerns=lambda cluster: bool(cluster.mesos.authentication and not cluster.secure),
+    ),
+    OldDefault(
         "ingress.internal_networks",
         ("127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "::1/128", "fc00::/7"),
         "the ingress serves apps without labels to these networks too",

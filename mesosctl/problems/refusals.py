@@ -36,6 +36,8 @@ class SafetyRefusal(RefusedError):
     def explain_how_to_accept(self, refusal: Problem) -> str:
         if refusal.id in ("downgrade", "other-edits"):  # every command that reports these ids accepts them
             return f"add --accept {refusal.id} to this command"
+        if refusal.id == "old-defaults":
+            return f"add --accept {refusal.id} to `mesosctl upgrade` or `mesosctl bootstrap`"
         # This is deliberately not a whole command to copy. Such a command would lack the operator's other arguments,
         # and without their --limit it would accept the problem for more hosts.
         return f"add --accept {refusal.id} to `mesosctl {self._command}`"

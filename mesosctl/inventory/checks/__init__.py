@@ -64,6 +64,7 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
     security.check_marathon_principal(cluster, reader)
     security.check_authentication(cluster, reader)
+    security.check_own_protection(cluster, reader)
     security.check_operator_password(cluster, reader)
     security.check_group_users(cluster, reader)
     security.check_task_separation(cluster, reader)

@@ -127,6 +127,19 @@ def check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> No
         )
 
 
+def check_own_protection(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Refuse passwords or certificates of the operator's own that leave a gap, unless the inventory chooses the gap."""
+    if cluster.secure:
+        return
+    keep = "or `null` to allow that. On a running cluster, upgrade with `null`, and then change it with `bootstrap`"
+    if cluster.mesos.authentication and "mesos.authentication.agents" not in cluster.origins.stated:
+        message = "without `agents`, any machine can register as an agent, and gets tasks with their secrets"
+        reader.refuse_at_path(("mesos", "authentication"), message, expected=f"`agents` with a principal, {keep}")
+    if cluster.mesos.tls and "mesos.tls.ca" not in cluster.origins.stated:
+        message = "without `ca`, servers are not verified, so any machine can pose as one"
+        reader.refuse_at_path(("mesos", "tls"), message, expected=f"`ca` with the file of your CA, {keep}")
+
+
 def check_operator_password(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Warn if a secured cluster has its own password of `operator` for Mesos, but the generated one for Marathon.
 

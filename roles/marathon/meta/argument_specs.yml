@@ -210,7 +210,8 @@ argument_specs:
                     required: true
                   agents:
                     type: str
-                    description: 'The principal with which agents authenticate. Default: they need none.'
+                    description: The principal with which agents authenticate. Required without C(secure);
+                      C(null) admits any agent.
                   marathon:
                     type: str
                     description: The principal that Marathon registers with.
@@ -226,7 +227,7 @@ argument_specs:
                       - none
                       - changes
                       - all
-                    default: changes
+                    default: all
                   acls:
                     type: str
                     description: 'File with Mesos'' access control lists, as JSON. Example: C(acls.json).'
@@ -245,8 +246,8 @@ argument_specs:
                     required: true
                   ca:
                     type: str
-                    description: 'CA certificates for verifying servers. Without them, servers are not verified.
-                      Example: C(tls/ca.pem).'
+                    description: 'CA certificates for verifying servers. Required; with C(null), servers
+                      are not verified. Example: C(tls/ca.pem).'
           marathon:
             type: dict
             description: 'Marathon: the hosts with the role marathon.'

@@ -241,9 +241,8 @@ def test_marathon_is_asked_with_its_installed_settings_what_apps_will_lose(clust
     user, password = cluster.sh("h1", "cat /usr/local/etc/mesos/zk").removeprefix("zk://").split("@")[0].split(":")
     monkeypatch.setenv("PASSWORD", password)
     zookeeper = {"credentials": {"username": user, "password": "env:PASSWORD"}}
-    mesos = {
-        "authentication": {"credentials": dict.fromkeys(("ops", "marathon"), "env:PASSWORD"), "marathon": "marathon"}
-    }
+    credentials = dict.fromkeys(("ops", "marathon"), "env:PASSWORD")
+    mesos = {"authentication": {"credentials": credentials, "marathon": "marathon", "agents": None}}
     # Only a secured cluster can have `ingress.domains`.
     with edited(cluster, secure=False, ingress={}, names={"enabled": False}, zookeeper=zookeeper, mesos=mesos):
         accepted = ("--accept", "cluster-secured", "--accept", "agent-tls")

@@ -237,7 +237,6 @@ def test_move_to_own_certificates(company):
                 "credentials": credentials,
                 "agents": "agent",
                 "marathon": "marathon",
-                "operators": "all",
             },
         },
     )

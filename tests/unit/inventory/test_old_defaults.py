@@ -69,7 +69,8 @@ def paste_lines(machine):
 
 
 def test_every_default_has_its_old_value():
-    assert {old.key for old in OLD_DEFAULTS if old.edition} == {default.key for default in DEFAULTS}
+    assert {old.key for old in OLD_DEFAULTS if old.edition} <= {default.key for default in DEFAULTS}
+    assert {default.key for default in DEFAULTS} <= {old.key for old in OLD_DEFAULTS}
 
 
 @pytest.mark.parametrize("text", [HOSTS, inventory(servers=("s1",))], ids=["hosts", "lists"])
@@ -336,3 +337,26 @@ def test_an_ingress_asks_once_who_may_reach_the_apps_without_labels(team, monkey
     networks = json.loads(team.hosts.files("a1")["/etc/mesos-ingress/policy.json"])["unlabelled_networks"]
     assert {host.ip for host in resolve(team.anna).hosts} <= set(networks)
     assert ("10.0.0.0/8" in networks) is is_kept
+
+
+def with_own_passwords(keys):
+    credentials = "credentials: {operator: env:PASSWORD, marathon: env:PASSWORD, agent: env:PASSWORD}"
+    return f"{LISTS}mesos: {{authentication: {{{credentials}, marathon: marathon, {keys}}}}}\n"
+
+
+def test_own_passwords_protect_reading_and_lock_out_no_agent(team, monkeypatch):
+    monkeypatch.setenv("PASSWORD", "a password")
+    team.check_out(with_own_passwords("agents: null, operators: changes"))
+    with monkeypatch.context() as before:
+        before.setattr(old_defaults, "OLD_DEFAULTS", tuple(old for old in OLD_DEFAULTS if old.edition))
+        team.anna.run("bootstrap -y")
+
+    team.check_out(with_own_passwords(""))
+    assert "any machine can register" in team.anna.run("bootstrap -y --accept old-defaults", 4).text
+    team.check_out(with_own_passwords("agents: null"))
+    assert "operators: changes" in team.anna.run("bootstrap -y", 4).text
+    team.anna.run("bootstrap -y --accept old-defaults")
+
+    flags = team.hosts.files("s1")[f"{CONF}/mesos-master-env.sh"]
+    assert "authenticate_http_readonly" in flags
+    assert "authenticate_agents" not in flags

@@ -123,7 +123,7 @@ def merge_sections(present: object, added: object) -> object:
 def is_open(example: str) -> bool:
     """Whether it describes hosts that would get no passwords. Other parts of an inventory say nothing about that."""
     document = yaml.safe_load(example)
-    own_passwords = ("operators: all", "http_credentials:", "zookeeper: {credentials:")
+    own_passwords = ("agents: agent", "http_credentials:", "zookeeper: {credentials:")
     has_own_passwords = all(key in example for key in own_passwords)
     return not document.get("secure", True) and not has_own_passwords
 

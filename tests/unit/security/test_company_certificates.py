@@ -57,7 +57,7 @@ def load_with_browser_certificate(pem, **keys):
 def load_with_tls(issued, ca=CA.root, **keys):
     for name, text in {"m1.pem": issued.chain, "m1.key": issued.key, "ca.pem": ca}.items():
         Path(name).write_text(text)
-    tls = {"certificate": "{host}.pem", "key": "{host}.key"} | ({"ca": "ca.pem"} if ca else {})
+    tls = {"certificate": "{host}.pem", "key": "{host}.key", "ca": "ca.pem" if ca else None}
     return load(secure=False, mesos={"tls": tls}, **keys)
 
 
