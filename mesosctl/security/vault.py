@@ -11,7 +11,7 @@ import json
 import secrets
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -41,6 +41,8 @@ from mesosctl.security import certificates, vault_merge
 
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
+_FORMER_LIFETIME = timedelta(days=800)
+"""How long the certificates of releases up to 0.12.0 last."""
 ROLES_WITH_CERTIFICATE = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
@@ -294,12 +296,13 @@ def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) 
 def _renew_if_due(vault: Vault, need: NeededCertificate, now: datetime) -> HostCertificate | None:
     """Return the holder's certificate. Issue a new one if it is missing, has wrong names or expires before the CA.
 
-    Releases up to 0.12.0 issued certificates for 800 days.
-
     If this machine lacks the CA's key, nothing can be issued, and the result is the current certificate or None.
     """
     current, signer = vault.hosts.get(need.holder), vault.signer
-    if not signer or need.is_met_by(current, certificates.read_expiry(signer)):
+    # The first test spares most commands the slow import that reading the CA's certificate needs.
+    if not signer or need.is_met_by(current, now + _FORMER_LIFETIME):
+        return current
+    if need.is_met_by(current, certificates.read_expiry(signer)):
         return current
 
     # Postpone the renewal while a new CA is replacing a CA whose key was lost. Some hosts may not trust the new CA yet.

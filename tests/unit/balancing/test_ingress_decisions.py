@@ -185,7 +185,7 @@ def test_the_policy_has_a_file_of_its_own_because_release_3_refuses_new_settings
     cluster = cluster_of(inventory).cluster
     files = {resource.id: resource for resource in service.resources(cluster, cluster.host("h2"), FACTS)}
     written = json.loads(files[f"file {service.POLICY_FILE}"].content)
-    assert written.pop("unlabelled_networks") == ["127.0.0.0/8", "::1"]
+    policy = msgspec.structs.replace(policy, unlabelled_networks=("127.0.0.0/8", "::1"))
     assert msgspec.convert(written, IngressPolicy) == policy
     assert set(written) == set(IngressPolicy.__struct_fields__) - {"metrics_file"}  # which needs monitoring
     assert "policy" not in json.loads(files[f"file {service.SETTINGS_FILE}"].content)

@@ -144,3 +144,9 @@ def test_a_reader_that_knows_no_digests_gets_the_rest():
         is_stated: bool
 
     assert msgspec.json.decode(msgspec.json.encode(AppliedValue("***", True, "a:b")), type=OldValue).value == "***"
+
+
+def test_a_first_credential_for_agents_has_a_caution(cli):
+    text = "mesos: {authentication: {credentials: {a: password, o: password}, frameworks: false, agents: null}}"
+    [change] = compare(text, text.replace("null", "a"))
+    assert "locked out" in change.caution
