@@ -186,8 +186,8 @@ def test_git_over_http(told: Cluster, site: Site) -> None:
 def test_git_protocol(told: Cluster, site: Site) -> None:
     for host, through in {site.outside: True, site.inside: False, "peer": False, NAME: False}.items():
         before = site.proxied()
-        heads = told.sh("h1", f"git ls-remote git://{host}:{site.git_port}/repo.git")
-        assert "refs/heads/main" in heads
+        clone = f"cd $(mktemp -d) && git clone -q git://{host}:{site.git_port}/repo.git . && git log"
+        assert "first" in told.sh("h1", clone)
         assert (f"CONNECT {host}:{site.git_port}" in site.proxied().removeprefix(before)) is through, host
 
 

@@ -408,25 +408,30 @@ def test_the_fetcher_keeps_the_credentials_and_tasks_get_them_only_on_request(au
     assert ("hara" in str(environment)) is (audience is not Audience.USERS)
 
 
-def test_gitproxy_takes_no_options_from_git(tmp_path: Path) -> None:
+def test_gitproxy_chooses_the_route_and_takes_no_options_from_git(tmp_path: Path) -> None:
     script = content(resources(cluster(username=None, password=None)), "file /usr/bin/gitproxy")
-    (tmp_path / "socat").write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
+    # The fake socat prints its address. As the proxy, it first accepts the request, and then prints that too.
+    (tmp_path / "socat").write_text(
+        '#!/bin/sh\ncase $4 in *:8080) read -r request; printf "HTTP/1.0 200 OK\\r\\n\\r\\n" ;; esac\n'
+        "echo $4 $request\n"
+    )
     (tmp_path / "socat").chmod(0o755)
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
 
     def gitproxy(*arguments: str) -> subprocess.CompletedProcess[str]:
         command = ["dash", "-c", script, "gitproxy", *arguments]
-        return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        return subprocess.run(command, env=environment, input="", capture_output=True, text=True, check=False)
 
-    assert gitproxy("github.com", "9418").stdout.splitlines() == [
-        "STDIO",
-        "PROXY:web-proxy.corp:github.com:9418,proxyport=8080",
-    ]
+    assert gitproxy("github.com", "9418").stdout == "TCP:web-proxy.corp:8080 CONNECT github.com:9418 HTTP/1.0\n"
     for server in ("m1", "Git.Corp.Example", "10.1.2.3", "172.31.0.1"):
-        assert gitproxy(server, "9418").stdout.splitlines() == ["STDIO", f"TCP:{server}:9418"]
+        assert gitproxy(server, "9418").stdout == f"TCP:{server}:9418\n"
     for server in ("m", "notcorp.example", "10.example.com", "172.160.0.1"):
-        assert "PROXY:" in gitproxy(server, "9418").stdout
+        assert "CONNECT" in gitproxy(server, "9418").stdout
     assert gitproxy("h,exec=x", "9418").returncode == 2
+
+    # When git closes its output, the connection must stay open, and the server must get a flush packet.
+    (tmp_path / "socat").write_text("#!/bin/sh\nhead -c 4; timeout 0.2 cat || echo open\n")
+    assert gitproxy("m1", "9418").stdout == "0000open\n"
 
 
 @pytest.mark.needs("apt-config")
