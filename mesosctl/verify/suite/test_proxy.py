@@ -211,9 +211,8 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """wget uses the proxy for all users, and connects to the cluster's hosts directly"""
     assert_not_overridden(host, node, cluster, "wget")
 
-    # With private credentials, the other accounts get the proxy from their variables.
     is_private = cluster.proxy.has_private_login
-    texts = {} if is_private else {"/etc/wgetrc": host.check_output("cat /etc/wgetrc")}
+    texts = {"/etc/wgetrc": host.check_output("cat /etc/wgetrc")}
     for user in list_proxy_users(host, cluster, with_root=is_private):
         texts[f"{user.home}/.wgetrc"] = read_as_owner(host, user, ".wgetrc")
 
@@ -224,9 +223,10 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
             if sign and not name.lstrip().startswith("#"):
                 settings[name.strip().replace("-", "_")] = value.strip()
 
-        assert_proxy_urls(
-            {scheme: settings.get(f"{scheme}_proxy", "") for scheme in get_expected_urls(cluster)}, cluster
-        )
+        # With private credentials, the other accounts get the proxy's address from their variables.
+        if not (is_private and path == "/etc/wgetrc"):
+            urls = {scheme: settings.get(f"{scheme}_proxy", "") for scheme in get_expected_urls(cluster)}
+            assert_proxy_urls(urls, cluster)
         assert settings.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
         assert_no_proxy_list(settings.get("no_proxy", ""), cluster)
 

@@ -46,6 +46,8 @@ def previous(cluster):
 
 
 def test_the_plan_is_clean_after_finalizing(cluster, previous):
+    assert "credentials_for: everyone" in cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED).stderr
+    cluster.edit(lambda document: document["proxy"].update(credentials_for="everyone"))
     cluster.mesosctl("upgrade", "--yes")
     cluster.mesosctl("upgrade", "--finalize", "--yes")
     cluster.mesosctl("plan")
