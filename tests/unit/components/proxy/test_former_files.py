@@ -12,6 +12,7 @@ from mesosctl.model.report import Status
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, FileReverted
+from mesosctl.tasks.proxy import docker, shells
 from mesosctl.tasks.proxy.docker import DROP_IN
 from mesosctl.tasks.proxy.overrides import former_files
 from mesosctl.tasks.proxy.shells import PROFILE
@@ -43,7 +44,9 @@ class Site(Tree):
 
         content = f"# Written by mesosctl\n{self.prefix}http_proxy={NEW}\n"
         ours = File(path=self.path, content=content, owner=self.root.owner(), group=self.root.group())
-        return former_files.surround_with_copy(FileReverted(path=self.path) if action == "unset" else ours, facts)
+        written = (shells if self.path == PROFILE else docker).TOOL.written
+        file = written.add_patterns(FileReverted(path=self.path) if action == "unset" else ours)
+        return former_files.surround_with_copy(file, facts)
 
     def run(self, resources, *, revert=False):
         program = compile_program(resources, Mode(write=True, revert=revert), nonce="-", step_timeout=9)
