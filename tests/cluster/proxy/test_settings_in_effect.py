@@ -3,9 +3,11 @@
 import json
 from collections import defaultdict
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from mesosctl import lab, tasks
 from mesosctl.engine.run import Run
@@ -16,6 +18,7 @@ from mesosctl.resources.types import ANY_SERVICE, Command, Resource, Service
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.transport.pool import open_transport
 from tests.cluster import traced
+from tests.cluster.by_hand import make_home
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
@@ -48,6 +51,14 @@ export no_proxy="${no_proxy%,}"
 END
 echo 'export HTTPS_PROXY=http://127.0.0.1:7' >/etc/profile.d/PROXY.sh
 echo LANG=en_US.UTF-8 >/etc/default/locale
+"""
+SET_UP_BY_HAND = r"""
+mkdir -p /usr/local/etc/mesos; cd /usr/local/etc/mesos
+printf '%s\n' 'export http_proxy=http://CORP%5Cbob:made-up@proxy.test:3130/' 'export https_proxy=$http_proxy' \
+    'export no_proxy=localhost,nexus,registry.corp.test:5000' >/etc/profile.d/proxy.sh
+echo 'export MESOS_log_dir=/var/log/mesos/master' >mesos-master-env.sh
+printf 'export %s\n' 'MESOS_work_dir=/home/$USER/work' 'MESOS_attributes="rack:$(touch /tmp/ran)"' \
+    HADOOP_HOME=/opt/hadoop MESOS_log_dir=/var/log/mesos/agent >mesos-agent-env.sh
 """
 UNUSUAL_LOGINS = {
     "dash": "usermod -s /bin/dash root",
@@ -121,6 +132,22 @@ def is_ready(cluster: Cluster, service: Service) -> bool:
     return cluster.lab.exec("h1", ["sh", "-c", service.ready]).returncode == 0
 
 
+def test_init_takes_over_what_is_in_effect(host: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """This test comes first, because mesosctl must not manage the host yet."""
+    monkeypatch.setenv("HOME", str(make_home(tmp_path, host.lab.key, host.lab.state.known_hosts)))
+    host.sh("h1", SET_UP_BY_HAND)
+    try:
+        text = host.mesosctl("init", "--from", host.entry("h1"), "--output", "-").stdout
+    finally:
+        host.sh("h1", "rm -r /usr/local/etc/mesos /etc/profile.d/proxy.sh; [ ! -e /tmp/ran ]")
+
+    proxy = yaml.safe_load(text)["proxy"]
+    assert (proxy["https"], proxy["username"]) == ("http://proxy.test:3130/", "CORP\\bob")
+    assert "nexus" in proxy["no_proxy"]["hosts"]
+    for remark in ("sh:1: MESOS_work_dir", "sh:2: MESOS_attributes", "sh:3: HADOOP_HOME", "/var/log/mesos/agent"):
+        assert remark in text
+
+
 @pytest.fixture(scope="class")
 def behind_squid(host: Cluster) -> Iterator[None]:
     with company_proxy.run_squids(str(lab_proxy.network_of(host.lab.hosts[0].address)[1])) as squid:
@@ -133,7 +160,7 @@ def behind_squid(host: Cluster) -> Iterator[None]:
 
 @pytest.mark.usefixtures("behind_squid")
 class TestOlderSettings:
-    """These tests come first, because they need a host that has not been set up."""
+    """These tests come early, because they need a host that has not been set up."""
 
     def test_those_that_win_are_disabled_or_fail_every_command(self, host: Cluster) -> None:
         host.sh("h1", OLDER_SETTINGS)
