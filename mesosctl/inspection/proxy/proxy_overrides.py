@@ -134,6 +134,24 @@ def find_unread_profile(answer: PrintedValues) -> Iterator[ProxyOverride]:
         yield ProxyOverride(tool="profile", path=shells.PROFILE, message=message, fix=fix)
 
 
+def list_added_exceptions(answer: PrintedValues) -> set[str]:
+    """Return the entries that root's start-up files add to mesosctl's no_proxy, in lower case."""
+    entries: set[str] = set()
+    for kind, _, name, value in _parse_variables(answer):
+        if (kind, name) == ("login", "no_proxy"):
+            entries.update(bypass_lists.split_entries(value.lower()))
+    return entries.difference(bypass_lists.split_entries(answer.first("written_no_proxy").lower()))
+
+
+def _parse_variables(answer: PrintedValues) -> Iterator[tuple[str, str, str, str]]:
+    """Yield the kind of environment, the place, the name and the value of each variable that a host has reported."""
+    for line in answer.all("environment"):
+        # The place is missing if the host could not find the file that sets the variable.
+        kind, content, place = [*line.split(" ", 2), ""][:3]
+        name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
+        yield kind, place, name, value
+
+
 def _is_public_address(proxy: Proxy, kind: str, name: str, value: str) -> bool:
     """Return whether an environment that all accounts share has the right proxy, without its private credentials."""
     address = remove_login(edits.get_declared_value(proxy, extract_scheme(name)))
@@ -143,12 +161,7 @@ def _is_public_address(proxy: Proxy, kind: str, name: str, value: str) -> bool:
 def _find_in_environments(proxy: Proxy, answer: PrintedValues, explained_values: Sequence[str]) -> list[Finding]:
     """Return the variables that differ from mesosctl's, except for the values that have already been found in files."""
     findings: dict[str, Finding] = {}
-    for line in answer.all("environment"):
-        # The place is missing if the host could not find the file that sets the variable.
-        kind, content, place = [*line.split(" ", 2), ""][:3]
-        name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
-        if any(edits.is_same_address(value, known) for known in explained_values):
-            continue
+    for kind, place, name, value in _parse_variables(answer):
         if _is_public_address(proxy, kind, name, value):
             continue
 

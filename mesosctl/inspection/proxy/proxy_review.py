@@ -43,7 +43,9 @@ class Review:
                 *proxy_exceptions.find_warnings(run.cluster, host, files),
                 *proxy_overrides.find_unread_profile(answer),
             ]
-            self.kept_exceptions[host.name] = proxy_exceptions.list_kept_entries(run.cluster, host, files)
+            kept = self.kept_exceptions[host.name] = proxy_exceptions.list_kept_entries(run.cluster, host, files)
+            for tool in ("profile", "wget"):  # wget2 takes its exceptions from the variable
+                kept.setdefault(tool, set()).update(proxy_overrides.list_added_exceptions(answer))
 
     def add_detours(self, cluster: Cluster, name: str, routes: Sequence[Route], explained: Iterable[str] = ()) -> None:
         """Add a host's wrong routes to its overrides, unless those or the tools in `explained` account for them."""

@@ -1,6 +1,7 @@
 """Older proxy settings are found, disabled and restored by the hosts' real shell programs, below a temporary folder."""
 
 import os
+from base64 import b64encode
 from dataclasses import replace
 from pathlib import Path
 
@@ -330,6 +331,17 @@ def test_proxy_show_accepts_only_the_hosts_own_exceptions(tree, extra, passes):
     answer.add_line(f"- setting apt DIRECT {extra} {' '.join(no_proxy.list_for_apt(CLUSTER, ()))}")
     settings = proxy_settings.parse_tool_settings(CLUSTER, HOST, answer, kept)
     assert [setting.as_declared for setting in settings if setting.key == "DIRECT"] == [passes]
+
+
+@pytest.mark.parametrize(("value", "missing"), [("a,b,Nexus", ""), ("a,Nexus", "b")])
+def test_a_login_may_add_exceptions_but_not_lose_ours(value, missing):
+    answer = PrintedValues("-")
+    answer.add_line("- written_no_proxy a,b")
+    answer.add_line(f"- environment login {b64encode(f'no_proxy={value}'.encode()).decode()} /root/.bashrc:7")
+
+    messages = [finding.override.message for finding in proxy_overrides.parse_findings(CLUSTER, HOST, answer)]
+    assert "".join(message.partition(" that lacks ")[2] for message in messages) == missing
+    assert proxy_overrides.list_added_exceptions(answer) == {"nexus"}
 
 
 def test_maven_settings_in_gbk_are_merged():
