@@ -116,6 +116,7 @@ def told(cluster: Cluster, site: Site, original: str) -> Cluster:
             "https": address,
             "username": proxy_site.USER,
             "password": "env:GATE_PASSWORD",
+            "users": ["root", "ops"],
             "no_proxy": {"domains": ["corp.example", *MIRRORS], "cidrs": [f"{site.network}/32"]},
         }
 
@@ -163,7 +164,7 @@ def test_other_accounts_find_the_password_nowhere(told: Cluster) -> None:
     assert not re.findall(r".*p(?:@|%+40)ss.*", seen)
 
 
-def test_git_of_a_unit_and_of_the_ssh_user(told: Cluster, site: Site) -> None:
+def test_git_of_a_unit_and_of_a_listed_user(told: Cluster, site: Site) -> None:
     site.serve("git-without-shell", "repo.git")
     for runner in ("systemd-run --pipe --quiet", "runuser -u ops --"):
         for url in (
