@@ -26,7 +26,7 @@ from pathlib import Path
 
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
-from paramiko import AgentKey, Message, PasswordRequiredException, PKey, SSHException
+from paramiko import AgentKey, Message, PKey, SSHException
 from paramiko.agent import AgentSSH
 from paramiko.pkey import PublicBlob
 
@@ -41,18 +41,11 @@ from mesosctl.transport.logins.key_files import (
     read_public_half,
     read_public_key_file,
 )
+from mesosctl.transport.logins.private_keys import EncryptedKey, UnusableKey, read_private_key
 from mesosctl.transport.logins.prompts import Purpose, Question, current_prompts
 
 DEFAULT_HARDWARE_KEYS = ("id_ed25519_sk", "id_ecdsa_sk")
 """The files in ~/.ssh in which `ssh-keygen` stores the handles of FIDO keys."""
-
-
-class UnusableKey(Exception):
-    """A key file cannot be read, parsed or decrypted."""
-
-
-class EncryptedKey(UnusableKey):
-    """A key file whose passphrase is missing or wrong."""
 
 
 class SharedAgent(AgentSSH):
@@ -157,7 +150,7 @@ class Keyring:
                 question = Question(Purpose.PASSPHRASE, identity.path)
                 typed_passphrase = self._prompts.get_accepted_answer(question, str(identity.path))
                 try:
-                    self._files[identity.path] = _read_key(
+                    self._files[identity.path] = read_private_key(
                         identity.path, typed_passphrase or get_secret_value(identity.passphrase)
                     )
                 except UnusableKey as error:
@@ -200,7 +193,7 @@ class Keyring:
         with self._lock:
             if isinstance(self._files[path], UnusableKey):
                 try:
-                    self._files[path] = _read_key(path, passphrase)
+                    self._files[path] = read_private_key(path, passphrase)
                 except UnusableKey:
                     return False
         return True
@@ -467,29 +460,3 @@ def _copy_with_certificate(key: PKey, blob: PublicBlob | None) -> PKey:
     copied = AgentKey(key.agent, key.blob, key.comment) if isinstance(key, AgentKey) else copy.copy(key)
     copied.public_blob = blob
     return copied
-
-
-def _read_key(path: Path, passphrase: str) -> PKey | None:
-    """Return the private key in a file, or None if there is no such file.
-
-    Raise EncryptedKey if the passphrase is missing or wrong, and UnusableKey if the file cannot be used for another
-    reason.
-    """
-    if is_hardware_key(path):
-        raise UnusableKey(f"key {path} is on a FIDO token, so it needs `ssh` or the SSH agent (`ssh-add {path}`)")
-    try:
-        return PKey.from_path(path, passphrase.encode() if passphrase else None)  # type: ignore[arg-type]
-    except FileNotFoundError:
-        return None
-    except OSError as error:
-        raise UnusableKey(f"key {path} cannot be read ({error.strerror})") from None
-    except PasswordRequiredException, TypeError:
-        # The library raises TypeError both for a missing passphrase and for an unneeded passphrase. So if we gave a
-        # passphrase, the key is not encrypted, and the passphrase was meant for another key.
-        if passphrase:
-            return _read_key(path, "")
-        raise EncryptedKey(f"key {path} is encrypted and no passphrase is given") from None
-    except SSHException, ValueError, UnsupportedAlgorithm:
-        if passphrase:
-            raise EncryptedKey(f"key {path}: the passphrase is wrong") from None
-        raise UnusableKey(f"key {path}: it is not a usable private key") from None

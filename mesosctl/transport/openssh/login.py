@@ -13,9 +13,10 @@ from paramiko import SSHException
 
 from mesosctl.transport import LoginMethod, TransportError
 from mesosctl.transport.configuration.endpoint import SshIdentity
-from mesosctl.transport.logins.keyring import EncryptedKey, UnusableKey, get_secret_value
+from mesosctl.transport.logins.keyring import get_secret_value
 from mesosctl.transport.logins.login import INTERACTIVE, PASSWORD, PUBLIC_KEY, KeyFilesRefused, LoginAttempt
 from mesosctl.transport.logins.login_answers import remove_control_characters
+from mesosctl.transport.logins.private_keys import EncryptedKey, UnusableKey
 from mesosctl.transport.logins.prompts import Purpose, Question
 from mesosctl.transport.openssh.command import CONTROL_SOCKET, KNOWN_HOSTS, LOG, build_command, get_host_key_alias
 from mesosctl.transport.openssh.log import LoginLog
