@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from mesosctl import tasks
-from mesosctl.ansible import agent_logins, host_keys, masters
+from mesosctl.ansible import agent_logins, masters
 from mesosctl.ansible.gate import ACTION, Admission, Gate, advice_for_ansible
 from mesosctl.engine import audit, lock, rolling, upload
 from mesosctl.engine.gather import gather
@@ -167,8 +167,6 @@ class HostComponents:
         cluster = self._prepare_cluster(admission, request.components, host)
         # An agent that uses the shared credential must keep it until every master accepts the agent's own.
         cluster = agent_logins.keep_shared_login_if_needed(cluster, host, facts)
-        if "ssh_keys" in request.components:
-            cluster = host_keys.fill_in_keys(cluster, self._read_unknown_host_keys(admission), self.execute)
 
         resources: list[Resource] = []
         if gets_record and admission.next_record:
@@ -329,19 +327,6 @@ class HostComponents:
             self.gate.memory.put("a server has the record", True)
         surveyed_record = admission.cluster.record
         return bool((surveyed_record and surveyed_record.revision) or self.gate.memory.get("a server has the record"))
-
-    def _read_unknown_host_keys(self, admission: Admission) -> Mapping[str, str]:
-        """Return the SSH host keys that mesosctl does not know yet, by host name.
-
-        Only the first task reads the keys from the hosts. Later tasks reuse the result.
-        """
-
-        def read() -> Mapping[str, str]:
-            unknown = [host for host in admission.cluster.hosts if not host.host_keys]
-            reached = [host for host in unknown if host.name in admission.packages]
-            return host_keys.read_own_keys(self.gate.make_context(admission.cluster, reached))
-
-        return self.gate.memory.within(admission.id).once("host keys", read)
 
     def _may_start_agent(self, admission: Admission, host: Host, facts: Facts) -> bool:
         """Return whether the host's Mesos agent may be started, and warn if not.

@@ -10,7 +10,11 @@ from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import NODE_KEY, Cluster, Host, Role, Secret
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.support.frozen import frozen
+
+_HOST_KEY_TYPES = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
+"""The types in the order of mesosctl's own client, so that `hosts trust` later stores the key that was reported."""
 
 
 @frozen(kw_only=True)
@@ -39,6 +43,10 @@ class SshFacts:
     """Whether the host is a master that has the private half of a nodes' key."""
     node_key: Secret | None = None
     """That private key, if it differs from the control machine's copy. Otherwise None."""
+    host_key: str = ""
+    """The public key of the host's sshd, as `TYPE BASE64`. It is read only if mesosctl knows no key of this host."""
+    known_hosts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """On a master, the host keys that mesosctl has installed, by name or address. They are read only if needed."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
@@ -53,7 +61,14 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
         "ssh_port": str(host.ssh.port),
         "node_key": NODE_KEY if host.has(Role.MASTER) else "",
         "node_key_sum": hashlib.sha256(content.encode()).hexdigest(),
+        "wants_host_key": "" if host.host_keys else "1",
+        "wants_known_hosts": "1" if host.has(Role.MASTER) and _lacks_host_keys(cluster) else "",
     }
+
+
+@once_per_cluster
+def _lacks_host_keys(cluster: Cluster) -> bool:
+    return not all(host.host_keys for host in cluster.hosts)
 
 
 def read(answer: PrintedValues) -> SshFacts:
@@ -78,7 +93,25 @@ def read(answer: PrintedValues) -> SshFacts:
         operator_keys=operator_keys,
         has_node_key=bool(node_key),
         node_key=differing_key,
+        host_key=_choose_host_key(answer),
+        known_hosts=_read_known_hosts(answer),
     )
+
+
+def _choose_host_key(answer: PrintedValues) -> str:
+    """Return the preferred one of the printed keys, without its comment."""
+    keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in answer.pairs("host_key") if rest}
+    return next((keys[kind] for kind in _HOST_KEY_TYPES if kind in keys), "")
+
+
+def _read_known_hosts(answer: PrintedValues) -> dict[str, tuple[str, ...]]:
+    """Parse lines of known_hosts, whose first field is `a,b` or `[a]:2222,[b]:2222`."""
+    keys: dict[str, tuple[str, ...]] = {}
+    for names, key in answer.pairs("known_host"):
+        for name_and_port in names.split(","):
+            name = name_and_port.removeprefix("[").partition("]")[0]
+            keys[name] = (*keys.get(name, ()), key)
+    return keys
 
 
 def _split_by_user(values: list[str]) -> list[tuple[str, str]]:

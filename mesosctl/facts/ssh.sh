@@ -2,8 +2,8 @@
 # and sshd_query.py for ask_sshd.
 #
 # It follows accounts.sh, which has set ssh_user. Set by the head of the program: node_key (the private half of the nodes'
-# key on a master, below root's home; "" elsewhere), node_key_sum (SHA-256 of the control machine's copy), and ssh_port
-# (the inventory's).
+# key on a master, below root's home; "" elsewhere), node_key_sum (SHA-256 of the control machine's copy), ssh_port
+# (the inventory's), and wants_host_key and wants_known_hosts (1 if mesosctl lacks this host's key, or any host's).
 locate sshd
 _sshd=${_path:-/usr/sbin/sshd}
 # `sshd -T` loads all host keys. The distribution's sshd need not be asked if its configuration neither sets
@@ -67,6 +67,14 @@ if [ -n "$node_key" ] && [ -f "$_path" ]; then
 	_sum=$(sha256sum "$_path")
 	if [ "${_sum%% *}" = "$node_key_sum" ]; then tell node_key same; else tell node_key "$(base64 -w 0 <"$_path")"; fi
 fi
+if [ -n "$wants_host_key" ]; then
+	_keys=$(ask_sshd hostkey | cut -d ' ' -f 2-)
+	for _file in ${_keys:-/etc/ssh/ssh_host_*_key}; do
+		note host_key "$(ssh-keygen -y -P '' -f "$_file" 2>/dev/null || cat "${_file%.pub}.pub" 2>/dev/null)"
+	done
+fi
+[ -z "$wants_known_hosts" ] ||
+	sed -n "/^# BEGIN mesosctl nodes$/,/^# END mesosctl nodes$/s/^[^#]/$n known_host &/p" /etc/ssh/ssh_known_hosts 2>/dev/null
 # The login may have come through a forwarded port, or through one that only ~/.ssh/config names. If sshd listens on
 # several, the inventory's counts, so that the answer is the same for every control machine.
 if [ -n "${SSH_CONNECTION:-}" ]; then

@@ -177,6 +177,11 @@ class Host:
     """
     has_pinned_keys: bool = False
     """Whether `host_keys` come from the inventory."""
+    reported_keys: tuple[str, ...] = ()
+    """The SSH host keys that the hosts have reported, if `host_keys` is empty. They only serve logins between hosts.
+
+    mesosctl does not trust them itself, because Ansible may be configured to accept any host key.
+    """
     has_own_ssh_user: bool = field(default=False, compare=False)
     """Whether the inventory names an SSH user for this host in particular, as in `root@node1`."""
     adopts_system_ssh_config: bool = field(default=False, compare=False)

@@ -41,7 +41,6 @@ from mesosctl.resources.program import STATE_DIR, format_entries
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage, identity, selinux
-from mesosctl.tasks.common.unmanaged_files import omit_unmanaged_files
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.docker import containers, removal
@@ -50,7 +49,6 @@ from mesosctl.tasks.packages import extra
 from mesosctl.tasks.packages.tools import KEPT_ON_RESET
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.ssh import accounts
-from mesosctl.tasks.ssh.keys import build_known_hosts_block
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import get_server_data
 
@@ -261,9 +259,6 @@ def _adjust_ssh_access(step: Step, keep_access: frozenset[str]) -> Step:
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         declared = step.resources(cluster, host, facts)
-        # A machine without host keys does not declare their block, but a colleague may have installed it.
-        if "ssh_keys" in step.stage.components and not any(member.host_keys for member in cluster.hosts):
-            declared = [*declared, *omit_unmanaged_files(cluster, [build_known_hosts_block(cluster)])]
         if host.name in keep_access:
             return [item for item in declared if not _is_operator_key(item)]
         if "ssh_keys" not in step.stage.components or not cluster.ssh_keys.manages_authorized_keys:

@@ -2,7 +2,7 @@
 
 Each operator has a personal key, and a host accepts the keys of all operators. The cluster also has one *nodes' key*,
 which every host accepts for root. Only the masters have its private half, because Mesos' start scripts run there. The
-host keys from the inventory are written to the system's known hosts, so that nothing has to be trusted on first use.
+hosts' own keys are written to the system's known hosts, so that nothing has to be trusted on first use.
 
 A cluster may do without operator keys (see `policy.py`), and may leave all authorized_keys files to another tool.
 
@@ -68,21 +68,15 @@ def build_own_resources(cluster: Cluster, host: Host, facts: Facts, *, must_succ
         if knows_node_key:
             desired += _build_node_access(cluster, facts, must_succeed=must_succeed)
 
-    # This machine may know no host keys, for example if it only uses control connections. An empty block would then
-    # delete the keys that a colleague has installed.
-    if any(member.host_keys for member in cluster.hosts):
-        desired.append(build_known_hosts_block(cluster))
+    desired.append(
+        Block(path=client.KNOWN_HOSTS, name="nodes", content=_render_known_hosts(cluster), purpose=_KNOWN_HOSTS)
+    )
     if knows_node_key:
         desired.append(_build_private_node_key(cluster, host, facts))
     has_key = bool(cluster.keys.node_private) if knows_node_key else facts.ssh.has_node_key
     desired += client.resources(cluster, host, facts, has_key=has_key)
     # `mesosctl keys` applies these resources directly, and not as part of a stage.
     return omit_unmanaged_files(cluster, desired)
-
-
-def build_known_hosts_block(cluster: Cluster) -> Block:
-    """Return the block that lists the cluster's SSH host keys in a host's system-wide known_hosts file."""
-    return Block(path=client.KNOWN_HOSTS, name="nodes", content=_render_known_hosts(cluster), purpose=_KNOWN_HOSTS)
 
 
 def build_operator_key_cleanup(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -304,7 +298,9 @@ def _build_private_node_key(cluster: Cluster, host: Host, facts: Facts) -> Resou
 
 @once_per_cluster
 def _render_known_hosts(cluster: Cluster) -> str:
-    entries = tuple((_format_known_names(host), key) for host in cluster.hosts for key in host.host_keys)
+    entries = tuple(
+        (_format_known_names(host), key) for host in cluster.hosts for key in host.host_keys or host.reported_keys
+    )
     return render(client.KNOWN_HOSTS, entries=entries)
 
 

@@ -36,6 +36,7 @@ from tests.helpers.toolkit.snapshots import set_up_once
 CONF = "/usr/local/etc/mesos"
 KEYSTORE = "/usr/local/marathon/conf/keystore.p12"
 NODE_KEY = f"/root/{model.NODE_KEY}"
+KNOWN_HOSTS = "/etc/ssh/ssh_known_hosts nodes"
 OPERATORS = "/root/.ssh/authorized_keys operator"
 SERVERS = ("s1", "s2", "s3")
 _PRINTED = re.compile(r"printf (?:'%s\\n'|%s) (.*?)(?: \| base64 -d)? >(\S+)\.new ")
@@ -79,6 +80,8 @@ class RememberingHosts(FakeHosts):
         answer = PrintedValues("n")
         for key, value in _told(files):
             answer.add_line(f"n {key} {value}")
+        if not host.host_keys:
+            answer.add_line(f"n host_key ssh-ed25519 AAAA{host.name} root@{host.name}")
         services = frozenset(item.name for item in self[host.name].resources.values() if isinstance(item, Service))
         return replace(
             facts,
@@ -110,6 +113,8 @@ def _told(files):
         yield f"cluster_{line}".split(" ", 1)
     for line in files.get(OPERATORS, "").splitlines():
         yield "operator_key", f"root:{line}"
+    for line in re.findall(r"(?m)^[^#\n].*", files.get(KNOWN_HOSTS, "")):
+        yield "known_host", line
     yield "cluster_agents", " ".join(re.findall(r"(?m)^[^#].*", files.get(f"{CONF}/agents", "")))
     yield "node_key", base64.b64encode(files.get(NODE_KEY, "").encode()).decode()
     yield "authorities", files.get(f"{CONF}/ca.pem", "").replace("\n", "")

@@ -177,18 +177,19 @@ def test_a_reset_that_keeps_the_key_says_how_to_remove_it(team, monkeypatch):
     assert "run `reset` again with -k" in team.anna.run("reset --yes-really shop").text
 
 
-def test_a_machine_without_host_keys_leaves_those_of_a_colleague_until_a_reset(team):
+def test_the_masters_get_the_host_keys_that_this_machine_has_not_stored(team):
     block = "/etc/ssh/ssh_known_hosts nodes"
     log_in_with(team, LoginMethod.SHARED_CONNECTION)
     team.ci.run("bootstrap -y")
-    assert not team.hosts.files("s1").get(block)
-
-    team.ben.run("hosts trust -y")
-    team.ben.run("bootstrap -y")
     installed = team.hosts.files("s1")[block]
-    assert "ssh-ed25519" in installed
+    assert {line.split()[-1] for line in installed.splitlines() if "ssh-ed25519" in line} == {
+        f"AAAA{name}" for name in ("s1", "a1")
+    }
 
-    team.ci.run("bootstrap -y")
+    # The agent is not asked, and keeps its line.
+    team.ci.run("bootstrap -y --limit s1")
     assert team.hosts.files("s1")[block] == installed
+    team.ci.run("plan")
+
     team.ci.run("reset --yes-really shop")
     assert block not in team.hosts.files("s1")
