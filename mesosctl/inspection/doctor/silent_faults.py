@@ -14,6 +14,7 @@ from mesosctl.inspection.probes.host_faults import (
     EDITED_RUNTIMES,
     RESTART_LOOPS,
     TASK_PORT_RULES,
+    UNBLOCKED_HOSTS,
     FaultProbe,
 )
 from mesosctl.model import Cluster, Host, Role
@@ -49,7 +50,7 @@ def probe_hosts(run: Run, faulty_hosts: Collection[str]) -> Iterator[Problem]:
 
 def _list_probes(host: Host) -> list[FaultProbe]:
     agent_probes = [TASK_PORT_RULES, DOCKER_RULES] if host.has(Role.AGENT) else []
-    return [RESTART_LOOPS, EDITED_RUNTIMES, *agent_probes]
+    return [RESTART_LOOPS, EDITED_RUNTIMES, UNBLOCKED_HOSTS, *agent_probes]
 
 
 def find_stale_filters(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:

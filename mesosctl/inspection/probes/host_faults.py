@@ -14,6 +14,7 @@ from mesosctl.problems import Problem, Severity
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.shell_syntax import without_comments
 from mesosctl.tasks.firewall import task_port_filter
+from mesosctl.tasks.network import lost_hosts
 
 
 class FaultProbe(NamedTuple):
@@ -30,6 +31,7 @@ def read_functions() -> str:
         "state_dir": STATE_DIR,
         "task_port_unit": task_port_filter.UNIT,
         "has_task_port_rules": task_port_filter.HAS_RULES,
+        "list_unblocked": lost_hosts.LIST_UNBLOCKED,
     }
     return without_comments(render_script("inspection/probes/host_faults.sh", variables))
 
@@ -58,6 +60,12 @@ def _describe_lost_docker_rules(host: str, chains: list[str]) -> Problem:
     return Problem("docker-rules", (host,), text, fix, title="Docker has lost its packet rules")
 
 
+def _describe_unblocked_hosts(host: str, addresses: list[str]) -> Problem:
+    text = f"the routes that block {', '.join(addresses)} are gone, so a lost host could rejoin with its old data"
+    fix = f"`mesosctl bootstrap --limit {host}` adds them again"
+    return Problem("stale-filter", (host,), text, fix, title="a lost host is not blocked")
+
+
 def _describe_edited_runtimes(host: str, folders: list[str]) -> Problem:
     """Return only a warning, because the change may be an urgent patch."""
     text = f"files in {', '.join(folders)} have changed since they were installed, so a service may fail to start again"
@@ -70,3 +78,4 @@ EDITED_RUNTIMES = FaultProbe("list_edited_runtimes", _describe_edited_runtimes)
 RESTART_LOOPS = FaultProbe("list_looping_units", _describe_loop)
 TASK_PORT_RULES = FaultProbe("find_lost_task_port_rules", _describe_lost_task_port_rules)
 DOCKER_RULES = FaultProbe("list_lost_docker_rules", _describe_lost_docker_rules)
+UNBLOCKED_HOSTS = FaultProbe("list_unblocked_hosts", _describe_unblocked_hosts)

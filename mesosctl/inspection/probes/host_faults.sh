@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2154
 # Functions that find restart loops and lost packet rules; see host_faults.py. Each prints nothing if all is well, or if
-# it cannot tell. The head sets state_dir, task_port_unit, and has_task_port_rules (a command).
+# it cannot tell. The head sets state_dir, task_port_unit, and the commands has_task_port_rules and list_unblocked.
 
 # is_in_loop UNIT STATE: whether systemd has restarted a unit five times within ten minutes, and is still at it. The loop
 # is over once the unit has run twice as long as between any of those restarts.
@@ -97,4 +97,9 @@ list_edited_runtimes() {
 		if [ ! -L "$_link" ] || [ ! -f "$_link/.mesosctl-archive" ]; then continue; fi
 		if has_edited_files "$_link/" && ! lacks_file "$_link"; then echo "$_link"; fi
 	done
+}
+
+# list_unblocked_hosts: the lost hosts whose routes are gone.
+list_unblocked_hosts() {
+	eval "$list_unblocked"
 }

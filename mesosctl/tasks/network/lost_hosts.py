@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.types import File, FileReverted, Resource, Service, ServiceRemoved
+from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.tasks.packages import tools
 from mesosctl.templates import render
 
@@ -17,6 +17,12 @@ TITLE = "Lost hosts"
 
 SERVICE = "mesos-lost-hosts"
 UNIT = f"/etc/systemd/system/{SERVICE}.service"
+LIST_UNBLOCKED = (
+    f"! systemctl is-active --quiet {SERVICE} 2>/dev/null || "
+    rf"sed -n 's/^ExecStart=.* ip \(.*route\) replace blackhole \([^ ]*\).*/\2 \1/p' {UNIT} | "
+    'while read -r _address _route; do ip $_route show type blackhole "$_address" | grep -q . || echo "$_address"; done'
+)
+"""A shell command that prints the addresses whose routes have vanished although the service is active."""
 
 
 class Routes(NamedTuple):
@@ -32,7 +38,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         content = render(UNIT, Routes(cluster.name, cluster.lost_hosts))
         # The other tools come in a later stage.
         route_tool = tools.resources(cluster, host, facts) if "ip" in facts.missing_programs else []
-        return [*route_tool, File(path=UNIT, content=content, notify=(SERVICE,)), Service(name=SERVICE)]
+        repair = Command(
+            name="routes that block the lost hosts",
+            check=f'[ -z "$({LIST_UNBLOCKED})" ]',
+            apply=f"systemctl restart {SERVICE}",
+        )
+        return [*route_tool, File(path=UNIT, content=content, notify=(SERVICE,)), Service(name=SERVICE), repair]
     if SERVICE in facts.enabled:
         return [ServiceRemoved(name=SERVICE, manager=facts.init), FileReverted(path=UNIT)]
     return []

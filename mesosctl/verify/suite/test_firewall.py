@@ -10,7 +10,7 @@ from collections.abc import Callable
 import pytest
 from testinfra.host import Host
 
-from mesosctl.inspection.probes.host_faults import TASK_PORT_RULES
+from mesosctl.inspection.probes.host_faults import TASK_PORT_RULES, UNBLOCKED_HOSTS
 from mesosctl.model import Cluster, FirewallMode, Role
 from mesosctl.model import Host as Node
 from mesosctl.transport import TransportError
@@ -79,6 +79,12 @@ def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
 def test_task_port_rules_are_loaded(host: Host, node: Node) -> None:
     """If the agent filters its task ports, the rules are loaded"""
     assert_no_fault(host, node.name, TASK_PORT_RULES)
+
+
+@check(when=lambda cluster: bool(cluster.lost_hosts))
+def test_lost_hosts_are_blocked(host: Host, node: Node) -> None:
+    """The routes that block the lost hosts are in place"""
+    assert_no_fault(host, node.name, UNBLOCKED_HOSTS)
 
 
 @check(when=is_firewall_managed)

@@ -107,7 +107,7 @@ def test_a_playbook_keeps_the_block_of_a_lost_host_that_its_variables_lack(lost,
     settings = Path(SETTINGS)
     settings.write_text(INVENTORY.read_text())
     monkeypatch.setattr("tests.unit.ansible.playbook_runs.INVENTORY", settings)
-    unit, _ = lost_hosts.resources(
+    unit, *_ = lost_hosts.resources(
         replace(cluster(), lost_hosts=(lost,)), cluster().hosts[0], make_typical_facts("debian")
     )
     printed = Mock(all=lambda key: [unit.content] if key == "lost_hosts" else [], first=lambda key: "")

@@ -293,9 +293,9 @@ def test_packaging_sees_every_template() -> None:
 
 def test_lost_hosts_are_cut_off_until_the_inventory_forgets_them() -> None:
     cluster = replace(CLUSTER, lost_hosts=("10.0.0.3", "fd00::3"))
-    unit, service = lost_hosts.resources(cluster, AGENT, DEBIAN)
+    unit, service, _ = lost_hosts.resources(cluster, AGENT, DEBIAN)
     assert isinstance(unit, File)
-    assert "ip route replace blackhole 10.0.0.3 proto" in str(unit.content)
+    assert "ip route replace blackhole 10.0.0.3 proto kernel" in str(unit.content)
     assert "ip -6 route replace blackhole fd00::3 proto" in str(unit.content)
     assert service.id == "service mesos-lost-hosts"
     assert lost_hosts.resources(CLUSTER, AGENT, DEBIAN) == []
