@@ -99,13 +99,21 @@ added() {
 		installing && /^ [^ ]/ { print $1 }' | tr '\n' ' '
 }
 
-# openssh_for MANAGER UPGRADED: prints the versions of OpenSSH that have to be installed along with these upgrades. Up to
-# RHEL 9.3, ssh and sshd refuse to run with a newer OpenSSL, but their rpms do not say so. Only with a version does
-# `install` upgrade a package whatever dnf.conf says.
-openssh_for() {
-	case "$1: $2 " in dnf:*" openssl-libs "*) ;; *) return 0 ;; esac
-	timeout 120 dnf $(source_options dnf) -C -q repoquery --upgrades --latest-limit=1 openssh-server openssh-clients 2>/dev/null |
-		grep '^openssh-'
+# companions MANAGER UPGRADED: prints the upgrades that an installation needs although no rpm says so. Packages of RHEL 10.1
+# need OpenSSL 3.5, but install beside the 3.2 of 10.0. Up to RHEL 9.3, ssh and sshd refuse to run with a newer OpenSSL.
+companions() {
+	[ "$1" = dnf ] || return 0
+	_openssl=
+	case $(version_of dnf openssl-libs) in 3.2.*.el10*) _openssl=$(find_upgrades openssl-libs | grep -v ':3\.2\.') ;; esac
+	case " $2 ${_openssl:+openssl-libs} " in *" openssl-libs "*) ;; *) return 0 ;; esac
+	[ -z "$_openssl" ] || echo "$_openssl"
+	find_upgrades openssh-server openssh-clients
+}
+
+# find_upgrades NAME…: prints dnf's newer versions of these packages. Only with a version does `install` upgrade a package
+# whatever dnf.conf says.
+find_upgrades() {
+	timeout 120 dnf $(source_options dnf) -C -q repoquery --upgrades --latest-limit=1 "$@" 2>/dev/null | grep '^opens'
 }
 
 # removed NAMES: prints the packages that the last rehearsal would remove, without NAMES.

@@ -15,13 +15,16 @@ apt_plan() {
 }
 
 dnf_plan() {
-	_sshd=
-	if rehearse dnf install "$1" && upgraded | grep -qw openssl-libs; then
-		_sshd=$(openssh_for dnf openssl-libs)
-		[ -n "$_sshd" ] || dnf $(source_options dnf) -C -q repoquery --available openssh-server 2>/dev/null | grep -q '^openssh-' ||
-			tell conflict "it would upgrade openssl-libs without openssh-server, which can lock everybody out"
+	_companions=
+	if rehearse dnf install "$1"; then
+		_companions=$(companions dnf "$(upgraded)")
+		case "$(upgraded) $_companions" in *openssl-libs*)
+			dnf $(source_options dnf) -C -q repoquery --available openssh-server 2>/dev/null | grep -q '^openssh-' ||
+				tell conflict "it would upgrade openssl-libs without openssh-server, which can lock everybody out"
+			;;
+		esac
 	fi
-	_said=$(dnf $(source_options dnf) --color=never --assumeno install $1 $_sshd 2>&1)
+	_said=$(dnf $(source_options dnf) --color=never --assumeno install $1 $_companions 2>&1)
 	case $_said in
 	*"Transaction Summary"*) printf '%s\n' "$_said" | sed "s/^/$n table /" ;;
 	*)

@@ -29,7 +29,5 @@ if [ -n "$_need" ] && { [ -z "$_known" ] || [ -n "$_all" ]; }; then
 	tell unforeseen "$_unknown"
 fi
 list_replaced_files "$manager" "$_need $_added" | while read -r _line; do tell replaced_file "$_line"; done
-if [ -n "$_newer" ]; then
-	_sshd=$(openssh_for "$manager" "$_newer" | sed 's/-[^-]*-[^-]*$//')
-	tell upgraded "$(printf '%s\n' $_newer $_sshd | sort -u | tr '\n' ' ')"
-fi
+[ -z "$_newer$_added" ] || _newer="$_newer $(companions "$manager" "$_newer" | sed 's/-[^-]*-[^-]*$//')"
+tell upgraded "$(printf '%s\n' $_newer | sort -u | tr '\n' ' ')"

@@ -65,6 +65,18 @@ def test_upgrades_are_foreseen_and_made_together(root: Path, name: str, upgraded
     assert answer.first("versions").strip() == versions
 
 
+def test_release_10_0_gets_the_openssl_that_later_packages_need(root: Path) -> None:
+    rpm_repository(root / "el10", {"openssl-libs-3.2.2.el10": ""}, signed=False)
+    subprocess.run([root / "dnf", "-qy", "install", *(root / "el10").rglob("*.rpm")], check=True)
+    values = {"manager": "dnf", "names": "tar"}
+    foreseen = package_removals.parse_answer(run(root, render_script("operations/parts/package_removals.sh", values)))
+    assert foreseen.upgraded == ("openssh-server", "openssl-libs")
+
+    query = "$(rpm -q --qf '%{VERSION} ' openssl-libs openssh-server)"
+    answer = run(root, f'add_packages 0 dnf tar ""\ntell versions "{query}"\n', write=True)
+    assert answer.first("versions").strip() == "3.5 9.9"
+
+
 @pytest.mark.parametrize("has_openssh", [True, False])
 def test_a_bundle_must_have_openssh_to_upgrade_openssl(root: Path, rpms: Path, has_openssh: bool) -> None:
     excluded = [] if has_openssh else ["--excludes=*openssh*"]
