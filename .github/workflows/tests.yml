@@ -15,7 +15,7 @@ jobs:
     runs-on: [self-hosted, debian-12]
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the tests upgrade from the last release
       - run: .ci/run # runs make test as an ordinary user, and the next tiers as root
@@ -59,7 +59,7 @@ jobs:
           - vagrant
           - versions
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - run: make system python

@@ -17,8 +17,8 @@ jobs:
       MESOSCTL_INVENTORY: inventory.vagrant.yaml
       VAGRANT_DEFAULT_PROVIDER: libvirt
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - name: Install Vagrant and libvirt
