@@ -32,7 +32,9 @@ note_stored_containers() {
 		_value=$(sed -nE 's/.*"(data-root|graph)" *: *"([^"]*)".*/\2/p' /etc/docker/daemon.json)
 	case $_value:$docker_flags in :*--data-root[=\ ]*) _value=${docker_flags##*--data-root?} _value=${_value%%[\ \"\'"$nl"]*} ;; esac
 
-	for _file in "${_value:-/var/lib/docker}"/containers/*/hostconfig.json; do
+	# With userns-remap, the engine keeps everything in a folder named UID.GID.
+	_value=${_value:-/var/lib/docker}
+	for _file in "$_value"/containers/*/hostconfig.json "$_value"/[0-9]*.[0-9]*/containers/*/hostconfig.json; do
 		[ -f "$_file" ] || continue
 		grep -qE '"RestartPolicy":\{"Name":"(always|unless-stopped|on-failure)"' "$_file" || continue
 		note stored_container "$({
@@ -67,6 +69,13 @@ list_firewalld_rest() {
 	done
 } 2>/dev/null
 
+# reload_empties_iptables: a firewalld with this function spares iptables, unless it has a direct rule. Its version does
+# not tell, because RHEL 9 has the function as a patch.
+reload_empties_iptables() {
+	! grep -qs may_skip_flush_direct_backends /usr/lib/python3*/*-packages/firewall/core/fw.py ||
+		printf '%s\n' "$_running" | sed -n '/^--direct/,$p' | grep -q '^	.'
+}
+
 # note_firewalld_state: firewalld's running and saved state, and what else its reload takes or brings back.
 note_firewalld_state() {
 	[ -n "${firewalld_status-}" ] || list_firewalld_zones
@@ -81,9 +90,8 @@ note_firewalld_state() {
 	! locate nmcli || timeout 20 nmcli -g UUID,DEVICE connection show --active 2>/dev/null | while IFS=: read -r _id _name; do
 		tell profile_zone "$_name $(timeout 20 nmcli -g connection.zone connection show "$_id")"
 	done
-	# Before release 2, a reload also empties iptables. With the backend nftables, firewalld has only its direct rules there.
-	if locate iptables-save && grep -qsx FirewallBackend=nftables /etc/firewalld/firewalld.conf &&
-		timeout 120 firewall-cmd --version | grep -q '^[01][.]'; then
+	# With the backend nftables, firewalld has only its direct rules in iptables.
+	if locate iptables-save && grep -qsx FirewallBackend=nftables /etc/firewalld/firewalld.conf && reload_empties_iptables; then
 		{ timeout 20 iptables-save; timeout 20 ip6tables-save; } 2>/dev/null | sed -n "s/^-A /$n flushed_rule &/p"
 	fi
 }

@@ -55,7 +55,8 @@ KEYS = {
     LIVE_RESTORE: DaemonKey(Needs.RELOAD, default=False, reported_as="LiveRestoreEnabled", is_automatic=True),
     MIRRORS: DaemonKey(Needs.RELOAD, default=[], is_automatic=True),
     "debug": DaemonKey(Needs.RELOAD, default=False),
-    "insecure-registries": DaemonKey(Needs.RELOAD, default=[]),
+    # Since 29.10, an empty list also excludes the loopback addresses.
+    "insecure-registries": DaemonKey(Needs.RELOAD, default=["::1/128", "127.0.0.0/8"]),
     "labels": DaemonKey(Needs.RELOAD, default=[]),
     "max-concurrent-downloads": DaemonKey(Needs.RELOAD, default=3),
     "max-concurrent-uploads": DaemonKey(Needs.RELOAD, default=5),

@@ -49,20 +49,13 @@ def build_warnings(state: FirewalldState) -> Iterator[Resource]:
     if waiting := sorted(setting for setting in state.saved - state.running if setting.kind != "interfaces"):
         yield make_note("firewalld's saved rules", f"{prefix} applies saved settings: {_describe(waiting)}")
 
-    own_rules = [setting for setting in state.running if setting.owner == "--direct" and setting.kind != "chains"]
-    if own_rules and len(_list_iptables_rules(state)) > len(own_rules):
-        yield make_note("rules of iptables", f"{prefix} deletes the rules that were added with iptables itself")
-
 
 def _list_dropped(state: FirewalldState) -> list[Setting]:
     dropped = sorted(setting for setting in state.running - state.saved if not _returns(setting, state))
-    # iptables lists firewalld's direct rules in other words, so the site's own rules cannot be told from them.
-    has_direct_rules = any(setting.owner == "--direct" for setting in state.running)
-    return dropped if has_direct_rules else dropped + _list_iptables_rules(state)
-
-
-def _list_iptables_rules(state: FirewalldState) -> list[Setting]:
-    return [Setting(_IPTABLES, "rules", rule) for rule in state.flushed_rules if not _RESTORED_RULE.search(rule)]
+    flushed = [Setting(_IPTABLES, "rules", rule) for rule in state.flushed_rules if not _RESTORED_RULE.search(rule)]
+    # iptables lists firewalld's direct rules in other words, so only their number shows whether the site has its own.
+    direct_rules = [setting for setting in state.running if setting.owner == "--direct" and setting.kind != "chains"]
+    return dropped + flushed if len(flushed) > len(direct_rules) else dropped
 
 
 def _returns(setting: Setting, state: FirewalldState) -> bool:

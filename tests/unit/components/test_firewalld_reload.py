@@ -104,5 +104,13 @@ def test_a_rule_of_iptables_counts_if_the_reload_deletes_it():
     assert "rules of iptables" in advice
 
 
+def test_a_saved_direct_rule_does_not_hide_the_rules_of_iptables():
+    direct = "--direct\n  rules:\n\tipv4 filter INPUT 0 -j LOG"
+    flushed = ["flushed_rule -A INPUT -j LOG", "flushed_rule -A INPUT -p tcp --dport 5432 -j DROP"]
+    assert judge(read_state(direct, flushed[0], only_saved=direct)) == ([], [])
+    [advice], _ = judge(read_state(direct, *flushed, only_saved=direct))
+    assert "rules of iptables" in advice
+
+
 def test_a_firewalld_that_does_not_answer_is_refused():
     assert len(judge(read_state("", "firewalld_unreadable 1"))[0]) == 1
