@@ -2,7 +2,7 @@
 # Runs while a box is built, and makes an ordinary machine of what was a lab host.
 set -eu
 
-# The lab's hosts have no hardware, and users with public passwords.
+# The lab's hosts have no hardware, and two sudo users.
 find /etc/systemd/system -maxdepth 1 -lname /dev/null -delete
 userdel --remove ops
 userdel --remove opw

@@ -18,10 +18,9 @@ systemctl set-default multi-user.target >/dev/null 2>&1
 echo 'LANG=C.UTF-8' >/etc/default/locale
 echo '# A lab host mounts nothing of its own.' >/etc/fstab
 
-# ops becomes root without a password, opw with one. Both passwords are public: these hosts are for experiments.
+# ops becomes root without a password, opw with one. Both get their password when a lab is created.
 for user in ops opw; do
     id "$user" >/dev/null 2>&1 || useradd --create-home --shell /bin/bash "$user"
-    echo "$user:$user-lab" | chpasswd
 done
 echo 'ops ALL=(ALL:ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
 echo 'opw ALL=(ALL:ALL) ALL' >/etc/sudoers.d/opw
