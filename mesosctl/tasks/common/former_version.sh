@@ -96,7 +96,7 @@ former_keep() {
 }
 
 # former_changed SERVICE: sets changed to the lines of the list that concern a service (`-`: none), and whose path is no
-# longer as it was.
+# longer as it was. A certificate that was revoked after the upgrade stays revoked.
 former_changed() {
 	changed= _paths=
 	[ -f "$F/paths" ] || return 0
@@ -104,6 +104,7 @@ former_changed() {
 	former_look "$_paths"
 	while read -r _path _state _note _services; do
 		case ",$_services," in *",$1,"*) ;; *) continue ;; esac
+		case $_path in */revoked-certificates) continue ;; esac
 		former_state "$_path"
 		[ "$state" = "$_state" ] || changed="$changed$_path $_state $_note $_services$nl"
 	done <"$F/paths"

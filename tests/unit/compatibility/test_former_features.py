@@ -8,6 +8,7 @@ from mesosctl.distribution import bundled
 from mesosctl.engine.scripts import render_script
 from mesosctl.model.distribution import Platform
 from mesosctl.operations.upgrade import features
+from mesosctl.resources.program import read_compact_script
 
 SITE_PACKAGES = "lib/mesosctl/lib/python3.11/site-packages"
 
@@ -67,4 +68,30 @@ def test_credentials_that_were_added_removed_or_changed_are_told_without_their_s
         entries = [{"principal": principal, "secret": secret} for principal, secret in of_file.items()]
         file.write_text(json.dumps({"credentials": entries}, indent=2))
 
-    assert told(tmp_path, "principal") == {"added", "removed", "changed"}
+    assert told(tmp_path, "added") == {"added", "changed"}
+    assert told(tmp_path, "withdrawn") == {"removed", "changed"}
+
+
+def test_marathons_password_is_withdrawn_only_if_it_has_changed(tmp_path):
+    present = tmp_path / "credentials.env"
+    kept = tmp_path / "former/files" / str(present).replace("/", "%")
+    kept.parent.mkdir(parents=True)
+    (tmp_path / "former/paths").write_text(f"{present} file - marathon\n")
+    kept.write_text("export MARATHON_HTTP_CREDENTIALS='admin:a b:c'\n")
+
+    present.write_text(f"export OTHER=1\n{kept.read_text()}")
+    assert told(tmp_path, "withdrawn") == set()
+    present.write_text("export MARATHON_HTTP_CREDENTIALS=admin:new\n")
+    assert told(tmp_path, "withdrawn") == {"admin"}
+
+
+def test_a_rollback_restores_other_files_but_not_the_revoked_certificates(tmp_path):
+    lines = [f"{tmp_path}/{name} absent - -\n" for name in ("revoked-certificates", "masters")]
+    for line in lines:
+        Path(line.split()[0]).touch()
+    (tmp_path / "former").mkdir()
+    (tmp_path / "former/paths").write_text("".join(lines))
+
+    script = read_compact_script("tasks/common/former_version.sh")
+    program = f"S={tmp_path} nl='\n'\n{script}former_changed -; printf %s \"$changed\""
+    assert subprocess.check_output(["sh", "-c", program], text=True) == lines[1]

@@ -9,7 +9,7 @@ import pytest
 
 from mesosctl.cli import questions
 from mesosctl.cli.setup import bootstrap
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.facts.network import Interface
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.regressions import launches
@@ -176,6 +176,17 @@ def test_a_rollback_clears_the_baseline_on_all_servers(cluster, monkeypatch):
     monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
     cluster.bootstrap(command=["rollback", "--yes"])
     assert cluster.baselines == {}
+
+
+def test_a_rollback_that_revives_a_credential_needs_accept(cluster, monkeypatch):
+    former = upgrade.Former(
+        releases={"a1": "0.9.0-12345678"}, zookeepers={}, packages={}, obstacles=(), withdrawn_credentials={"spark"}
+    )
+    monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
+    refusal = " ".join(cluster.bootstrap(command=["rollback", "--yes"], expect=ExitCode.REFUSED).split())
+    assert "credentials of spark" in refusal
+    assert "add --accept old-credentials to `mesosctl rollback`" in refusal
+    cluster.bootstrap(command=["rollback", "--yes", "--accept", "old-credentials"])
 
 
 def test_a_run_with_an_empty_plan_still_makes_the_check(cluster, monkeypatch):
