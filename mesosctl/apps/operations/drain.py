@@ -11,6 +11,7 @@ resumed or undone.
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from time import monotonic
@@ -36,6 +37,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
 from mesosctl.shared.marathon_model.answers.ports import Availability, InstanceAvailability
 from mesosctl.shared.marathon_model.answers.release import StartupCheck, find_release_failure
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import plural
@@ -87,7 +89,9 @@ class Drain:
         `successor` is the host name of a new agent that is going to replace this agent. If it is given, plan as if the
         successor had already joined, with this agent's resources and attributes.
         """
-        return self._make_plan(self._fetch_workloads(), successor)
+        states = self._fetch_workloads()
+        plan = self._make_plan(states, successor)
+        return replace(plan, discarded_data=self._find_discarded_data([states[move.app] for move in plan.moves]))
 
     def run(self, confirmed: Moves, on_progress: Callable[[str], None]) -> None:
         """Drain the agent, and return once it has no tasks. `on_progress` is called with progress messages.
@@ -150,6 +154,14 @@ class Drain:
             silent=self._list_down_agents(agents),
         )
         return Moves(agent, moves, other_frameworks, self._list_job_runs(agent))
+
+    def _find_discarded_data(self, leaving: Sequence[AppState]) -> tuple[Finding, ...]:
+        """Ask Marathon which of these apps lose data when their containers are replaced, as in a restart."""
+        docker_apps = tuple(state.id for state in leaving if (state.spec.get("container") or {}).get("docker"))
+        if not (self._marathon and docker_apps):
+            return ()
+        restart = self._marathon.verdict(Change(restarts=docker_apps, force=True)) or Verdict()
+        return tuple(mistake for mistake in restart.mistakes if mistake.code == Code.UNCOVERED_VOLUME)
 
     def _list_down_agents(self, agents: Sequence[Agent]) -> list[str]:
         """Return the names of the inventory's other agent hosts whose agents are down.

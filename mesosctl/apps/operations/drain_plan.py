@@ -14,6 +14,7 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import Room, describe_broken_rules, list_placed_agents, predict_fits
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
+from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.text import host_list
 
 
@@ -59,6 +60,8 @@ class Moves:
 
     Jobs cannot move, so the drain waits for them, and kills them on timeout.
     """
+    discarded_data: tuple[Finding, ...] = ()
+    """A finding for each app that keeps data in a `VOLUME` of its image, which the next container does not get."""
 
     @property
     def killed(self) -> set[str]:

@@ -108,7 +108,7 @@ def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
         if move.expected_wait:
             echo(f"    {click.style('the drain will have to wait', fg='yellow')}: {move.expected_wait}")
 
-    for line in describe_unmovable_tasks(plan):
+    for line in describe_losses(plan):
         echo(f"  {line}")
     if not (plan.moves or plan.others or plan.runs):
         echo(f"{plan.agent.hostname} has no tasks")
@@ -119,8 +119,11 @@ def _describe_instance_count(count: int, move: Move) -> str:
     return "its only instance" if total == 1 else f"{count} of {total} instances"
 
 
-def describe_unmovable_tasks(plan: Moves) -> Iterator[str]:
-    """Yield a line for each job run and each other framework on the agent. A drain cannot move their tasks."""
+def describe_losses(plan: Moves) -> Iterator[str]:
+    """Yield a line for each thing that a drain cannot move: data outside volumes, job runs, other frameworks' tasks."""
+    for finding in plan.discarded_data:
+        yield f"{finding.id}: {click.style(finding.message, fg='red')}"
+
     killed = click.style("will be killed", fg="red")
     for run in plan.runs:
         yield f"{run.job}: the drain will wait for run {run.id}, which {killed} if it outlasts --timeout"

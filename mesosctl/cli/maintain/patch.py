@@ -17,7 +17,7 @@ from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options, open_host_session
 from mesosctl.cli.envelope import with_output_document
-from mesosctl.cli.maintain.draining import build_runs_document, describe_unmovable_tasks, timeout_option
+from mesosctl.cli.maintain.draining import build_runs_document, describe_losses, timeout_option
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
@@ -198,7 +198,7 @@ def _describe_effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
             if move.killed:
                 share = f": {move.killed} of {move.instances} instances" if move.killed < move.instances else ""
                 yield f"{move.app}{share} {down} during the reboot, because {move.reason}"
-        yield from describe_unmovable_tasks(turn.moves)
+        yield from describe_losses(turn.moves)
     elif turn.host.has(Role.AGENT):
         yield "its agent is not registered, so any tasks there cannot be moved first"
 

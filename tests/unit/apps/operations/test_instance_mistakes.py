@@ -4,11 +4,17 @@ import asyncio
 import json
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
+import click
 import pytest
 
 from mesosctl.apps.inspection.connection import ClusterConnection, MarathonSelection
+from mesosctl.apps.operations.drain import Drain
+from mesosctl.cli.maintain.draining import describe_losses
+from mesosctl.clients import workloads
 from mesosctl.errors import ExitCode
+from mesosctl.model import Cluster, Host
 from mesosctl.operations.recovery.apps.comeback import Comeback, validate_comebacks
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE
@@ -16,6 +22,7 @@ from mesosctl.shared.marathon_model.own_labels import DISPOSABLE_VOLUMES
 from tests.helpers.runtime.marathon_api import Api
 from tests.unit.apps.operations.typed_commands import Cli, cli, flags, login_flags
 from tests.unit.marathon.logins import Run, app, ask, pod, run
+from tests.unit.operations.agents import agent
 
 __all__ = ["cli", "flags", "login_flags", "run"]  # fixtures
 
@@ -64,6 +71,30 @@ async def assert_needs_accept(cli: Cli, api: Api, line: str, code: str) -> str:
 async def assert_admitted(cli: Cli, api: Api, line: str) -> None:
     result = await cli(api, f"{line} --dry-run")
     assert result.code in (ExitCode.OK, ExitCode.CHANGES_PENDING), result
+
+
+@pytest.mark.parametrize("labels", [{}, {DISPOSABLE_VOLUMES: "/data"}])
+def test_the_plan_of_a_drain_lists_data_outside_volumes(
+    run: Run, labels: Json, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("MESOSCTL_PASSWORD", "admin-password")
+    host = Host(name="a1", address="10.0.0.1", roles=frozenset())
+    cluster = Cluster(name="c", hosts=(host,), path=tmp_path / "inventory.yaml", state_dir=tmp_path)
+
+    def plan(api: Api) -> list[str]:
+        connection = ClusterConnection(MarathonSelection(url=api.url, user="admin"))
+        [instance] = workloads.read_states(connection.marathon)["/db"].instances
+        leaving = agent(instance.agent)
+        master = Mock(agent=lambda host: leaving, agents=lambda: [leaving], frameworks=lambda agent: {})
+        return list(describe_losses(Drain(master, connection.marathon, cluster, host, timeout=5).plan()))
+
+    async def check(api: Api) -> None:
+        await deploy(api, STORE | {"labels": labels})
+        lines = [click.unstyle(line) for line in await asyncio.to_thread(plan, api)]
+        loss = "/db: its data in the image's VOLUME /data are in no volume, and would be lost"
+        assert lines == ([] if labels else [loss])
+
+    run(check)
 
 
 def test_whatever_replaces_a_container_with_data_outside_volumes_is_refused(run: Run, cli: Cli) -> None:
