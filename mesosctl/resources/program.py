@@ -57,8 +57,9 @@ _PLAIN_CHECK = re.compile(r":|true|(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+
 STATE_DIR = "/var/lib/mesosctl"
 """The folder in which a host keeps what `mesosctl reset` needs to undo changes. The prelude calls it `$S`."""
 APPLIED_SETTINGS = f"{STATE_DIR}/settings.json"
-DIGEST_KEY = f"{STATE_DIR}/settings.key"
 """The settings of the last successful run on a host. See `operations/settings_edit.py`."""
+DIGEST_KEY = f"{STATE_DIR}/settings.key"
+"""On a master, the key for the hashes of the secrets among those settings."""
 
 PACKAGE_BY_CONFFILE = {
     "/etc/wgetrc": "wget",

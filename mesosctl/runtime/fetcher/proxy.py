@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import urllib.request
+from functools import partial
 from typing import Any
 from urllib.parse import unquote_to_bytes, urlsplit
 
@@ -46,9 +47,8 @@ class ProxyRouter(urllib.request.ProxyHandler):
             headers["Proxy-Authorization"] = f"Basic {base64.b64encode(user + b':' + password).decode()}"
 
         if request.type == scheme == "https":
-            return urllib.request.AbstractHTTPHandler().do_open(
-                TunnelConnection, request, proxy=self.proxy, proxy_headers=headers
-            )
+            connect = partial(TunnelConnection, proxy=self.proxy, proxy_headers=headers)
+            return urllib.request.AbstractHTTPHandler().do_open(connect, request)
 
         for name, value in headers.items():
             request.add_unredirected_header(name, value)

@@ -27,7 +27,7 @@ _EXPECTED = {
     "error.expected.jsobject": "an object",
 }
 _CODES = frozenset({*_EXPECTED, "error.max", "error.unknown.enum.literal"})
-_MEGABYTES_ADVICE = "write a number of MB, without a unit: 512"
+_MEGABYTES_ADVICE = "write a number of MB, without a unit, such as 512"
 _VARIABLE_ADVICE = "a variable is text, or {secret: NAME} with secrets: {NAME: {source: shop/db-password}}"
 _JOB_RESOURCES = ("/run/cpus", "/run/mem")
 _JOB_RESOURCES_ADVICE = "a job must state its CPUs and memory under `run`, such as `cpus: 0.1` and `mem: 128` (in MB)"

@@ -88,6 +88,10 @@ def _make_unknown_field_notice(kind: Kind, field: UnknownField, spec: RunSpec | 
 
     if equivalent is None and field.value is None:
         return Notice(Code.NO_EFFECT, field.pointer, _IGNORED_FIELD_MESSAGE, _REMOVE_FIELD_ADVICE)
+    if equivalent is None and field.name.isupper():
+        # Removing such a line could take the password from an app's URL.
+        fix = "if it is a label or a variable, indent it below `labels` or `env`"
+        return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN_FIELD_MESSAGE, fix)
     if equivalent is None:
         return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN_FIELD_MESSAGE, _REMOVE_FIELD_ADVICE)
     if _asks_for_default_behaviour(field, spec):
