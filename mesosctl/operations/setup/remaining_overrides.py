@@ -126,23 +126,6 @@ def check_after_run(context: ClusterReader, report: Report, foreseen: FindingsBy
     fail_overridden_hosts(report, _search_after_run(context, report, foreseen))
 
 
-def check_after_bootstrap(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> None:
-    """Fail the new hosts that still have an override, and warn of those on the other hosts.
-
-    An override that somebody has added to an installed host must not block every later change of that host.
-    """
-    remaining = _search_after_run(context, report, foreseen)
-    fail_overridden_hosts(report, {name: remaining[name] for name in remaining if context.facts[name].is_new_host})
-
-    unreported = {
-        name: [finding.override for finding in findings if finding not in foreseen.get(name, ())]
-        for name, findings in remaining.items()
-        if name not in report.failures
-    }
-    for names, override in proxy_gate.group_by_finding(unreported):
-        proxy_gate.warn_of_finding(context, names, override)
-
-
 def _search_after_run(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> FindingsByHost:
     """Return the overrides that are in effect. What the shells and tools do shows only once our files are in place."""
     hosts = [host for host in proxy_gate.list_reached_hosts(context) if host.name not in report.failures]

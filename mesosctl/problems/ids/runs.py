@@ -67,9 +67,9 @@ IDS = (
     declare(
         IdKind.FAILURE,
         "proxy-overridden",
-        meaning="`proxy set` has written its settings, but could not disable [an older "
-        "setting](../proxy.md#if-a-host-still-uses-the-old-proxy) that overrides them.",
-        advice="Follow the message's advice for that setting, and run `mesosctl proxy set` again.",
+        meaning="`proxy set` or `bootstrap` has written the proxy's settings, but [an older "
+        "setting](../proxy.md#if-a-host-still-uses-the-old-proxy) still overrides them.",
+        advice="Follow the message's advice for that setting, and run `mesosctl proxy set`.",
     ),
     declare(
         IdKind.FAILURE,

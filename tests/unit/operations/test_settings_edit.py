@@ -10,7 +10,9 @@ import pytest
 
 from mesosctl.ansible import gate as ansible
 from mesosctl.facts.mesos import ServiceConfiguration
+from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.inspection.proxy import proxy_processes
+from mesosctl.inspection.proxy.proxy_overrides import Finding, Fixer
 from mesosctl.operations import gate, proxy_gate
 from mesosctl.operations.setup import remaining_overrides
 from mesosctl.operations.upgrade.steps import rollback_steps
@@ -38,6 +40,20 @@ def plan(cluster, *options, expect=2):
 def change_facts(cluster, name, topic, **values):
     host = cluster.hosts[name]
     host.facts = replace(host.facts, **{topic: replace(getattr(host.facts, topic), **values)})
+
+
+def test_a_later_bootstrap_fails_a_host_on_which_an_older_proxy_wins(cli, monkeypatch):
+    monkeypatch.setattr(proxy_gate, "check_changed_proxy_settings", lambda *_, **__: None)
+    cluster = FakeServices(monkeypatch)
+    override = ProxyOverride(tool="git", path="", message="git uses an older proxy", fix="remove it")
+    remaining = {"a2": [Finding(override, Fixer.ADMINISTRATOR)]}
+    monkeypatch.setattr(remaining_overrides, "_search_after_run", lambda *_: remaining)
+    assert not cluster.hosts["a2"].facts.is_new_host
+
+    cluster.set("proxy", PROXY)
+    assert "git uses an older proxy" in cluster.bootstrap(expect=1)
+    remaining.clear()
+    cluster.bootstrap()
 
 
 def test_roles_values_and_lost_lines_are_listed_with_their_cautions(cluster):
