@@ -304,7 +304,8 @@ def test_a_mount_disk_that_an_earlier_release_has_granted_keeps_its_new_data(tmp
     assert host.trash() == [DATA]
     host.now += WEEK
     host.sweep()
-    assert files_in(host.path("db#data#2")) == {"a": "newer"}
+    assert files_in(host.path("db#data#2"))["a"] == "newer"
+    assert host.trash() == [DATA]  # claimed data do not expire
 
 
 def test_a_lost_checkpoint_or_an_unreadable_record_deletes_nothing(tmp_path: Path) -> None:

@@ -16,6 +16,7 @@ from mesosctl import tasks
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model.distribution import Bundle
+from mesosctl.model.user_account import UserAccount
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import (
     Account,
@@ -71,6 +72,8 @@ VARIANTS = """
     prometheus: {location: "https://mirror.example/prometheus.tar.xz", sha256: SUM}
     node_exporter: {location: "https://mirror.example/node_exporter.tar.bz2", sha256: SUM}
     alertmanager: {location: "https://mirror.example/alertmanager.tar.gz", sha256: SUM}
+- proxy: {http: "http://192.0.2.9:3128", username: alice, password: "env:PASSWORD", users: [root, alice]}
+- proxy: {http: "http://192.0.2.9:3128", username: alice, password: "env:PASSWORD", credentials_for: everyone}
 - distribution: clusterd
 - distribution: {tarball: "https://mirror.example/mesos.tar.gz", sha256: SUM}
 """
@@ -83,7 +86,7 @@ SYSTEMS = (
     replace(DEBIAN, ssh=replace(DEBIAN.ssh, has_client_drop_ins=True)),
     replace(DEBIAN, os_version="13", init="script", ssh=replace(DEBIAN.ssh, has_client_drop_ins=False)),
     replace(DEBIAN, docker_engine=DockerFacts(lacks_apparmor_parser=True)),
-    REDHAT,
+    replace(REDHAT, accounts={**REDHAT.accounts, "alice": UserAccount(name="alice", uid=1, gid=1, home="/home/alice")}),
     replace(REDHAT, package_manager="yum"),
 )
 UNIT = re.compile(r"/etc/systemd/system/(?P<name>[\w-]+)\.service|/etc/init\.d/(?P<script>[\w-]+)")
@@ -155,7 +158,7 @@ def rendered(tmp_path_factory):
                 for host in cluster.hosts:
                     for resource in list_resources(cluster, host, facts):
                         for kind, name in list_changes(resource):
-                            names[kind].add(name.replace("/root/", "~/"))
+                            names[kind].add(re.sub("^/(root|home/alice)/", "~/", name))
     return names
 
 

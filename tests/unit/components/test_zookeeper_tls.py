@@ -197,12 +197,14 @@ def test_check_says_what_is_not_encrypted(declare, more, phase, severity, words)
     assert words in finding.text
 
 
-@pytest.mark.parametrize(("more", "days"), [(SECURE, 799), (SECURE, 801), (WITHOUT, 801)])
-def test_doctor_advises_one_bootstrap_before_and_after_the_expiry(declare, more, days):
+@pytest.mark.parametrize("more", [SECURE, WITHOUT])
+def test_doctor_advises_a_rotation_only_when_the_certificates_end_with_the_ca(declare, more):
     cluster = declare(more)
     vault.store_vault(cluster)
-    [cause] = diagnose(cluster, {}, (), ClusterStatus(hosts=()), datetime.now(UTC) + timedelta(days=days))
-    assert cause.fix == "mesosctl bootstrap"
+    now, status = datetime.now(UTC), ClusterStatus(hosts=())
+    assert not diagnose(cluster, {}, (), status, now + timedelta(days=801))
+    [cause] = diagnose(cluster, {}, (), status, now + certificates.CA_LIFETIME + timedelta(days=1))
+    assert cause.fix == "mesosctl secure --rotate"
 
 
 def test_authorities_of_the_same_moment_have_different_names():

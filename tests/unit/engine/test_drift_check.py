@@ -200,14 +200,15 @@ def test_work_that_is_not_reported_as_a_change_is_still_done(hosts):
     for name in NAMES:
         hosts.write(f"{name}/data/log").parent.chmod(0o755)
         (hosts.folder / name / "a").chmod(0o644)
-    leftovers = [hosts.write("h1/.a.mesosctl-new"), hosts.write("h1/state/dirty/server")]
+    leftover, due_restart = hosts.write("h1/.a.mesosctl-new"), hosts.write("h1/state/dirty/server")
     steps = [
         step("file", File(path="/HOST/a", content="", **owner)),
         step("directory", Directory(path="/HOST/data", entries=("log",), **owner)),
         step("service", replace(SERVER, restart=False)),
     ]
     assert hosts.take(steps).count(Status.OK) == 9
-    assert not any(path.exists() for path in leftovers)
+    assert not leftover.exists()
+    assert due_restart.exists()  # this step leaves the process alone, so a later one must restart it
     assert (hosts.folder / "h2/state/manifest").read_text().startswith("adopted ")
 
 

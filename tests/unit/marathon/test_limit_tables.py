@@ -257,7 +257,8 @@ mesosctl reads every `.yaml`, `.yml` and `.json` file below a folder once. It fo
 with a dot. A file may have 16 MiB, 40 levels, 50,000 items in one list or mapping, and two million values, including
 those that aliases stand for.
 
-Where YAML would silently change what you wrote, as in `mem: 0100`, mesosctl exits with 64 and prints the line to write.
+Where YAML would silently change what you wrote, as with `mem: 0100`, a repeated key or `PASSWORD: #abc`, mesosctl
+exits with 64 and prints the line and column.
 
 A definition cannot read an `env_file`, and `${{var.NAME}}` has no defaults, conditions or loops.
 

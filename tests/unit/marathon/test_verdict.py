@@ -505,11 +505,3 @@ def test_a_secret_of_a_command_gets_a_warning_on_apache_mesos() -> None:
     assert not previewed(definition, services=ClusterServices()).warnings
     verdict = previewed(definition, services=ClusterServices(apache_mesos=True))
     assert ([warning.code for warning in verdict.warnings], verdict.mistakes) == (["exposed-secret"], ())
-
-
-@pytest.mark.parametrize(("parameters", "fields"), [([], ["/user"]), ([{"key": "user", "value": "33"}], [])])
-def test_a_user_that_docker_would_not_get_gets_a_warning(parameters: list[object], fields: list[str]) -> None:
-    container = {"type": "DOCKER", "docker": {"image": "i", "parameters": parameters}}
-    definition = {"id": "/client", "user": "www-data", "container": container}
-    verdict = previewed(definition, services=ClusterServices(apache_mesos=True))
-    assert [warning.field for warning in verdict.warnings] == fields

@@ -130,7 +130,7 @@ class TestPlan:
         for name in ("b.yaml", "a/c.json", "README.md", ".github/ci.yml"):
             (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).touch()
-        assert list_files([str(tmp_path), "-"]).files == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
+        assert list_files([str(tmp_path), "-"]) == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
 
 
 def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Json | None = None) -> float | None:
