@@ -143,6 +143,21 @@ def test_after_an_interruption_nothing_starts_until_a_second_run_has_filled_all_
     assert cluster.app(app)["labels"] == {}
 
 
+def test_a_pipeline_fails_while_its_only_instance_waits_for_data(cluster: Site) -> None:
+    definition = database("/alone/db", container={"type": "MESOS", "volumes": VOLUMES})
+    cluster.apply(definition)
+    (lost,) = cluster.residents("/alone/db")
+    cluster.marathon.request("POST", f"/v2/volumes/{lost['id']}/hold", {"reason": "the loss of its host"})
+    cluster.marathon.until(lambda: cluster.residents("/alone/db")[0]["stopped"])
+    cluster.marathon.request("POST", f"/v2/volumes/{lost['id']}/give-up", {"host": lost["site"]["host"], "hold": True})
+
+    (cluster.folder / "alone.json").write_text(json.dumps(definition))
+    assert "volume start-empty" in cluster.run("app apply alone.json", ExitCode.FAILED)
+    cluster.run("volume start-empty /alone/db --yes")
+    assert "is unchanged" in cluster.run("app apply alone.json")
+    cluster.destroy("/alone")
+
+
 def test_only_the_instance_that_has_lost_its_volumes_is_restored(cluster: Site) -> None:
     app = "/lost/db"
     cluster.apply(database(app, instances=2, container={"type": "MESOS", "volumes": VOLUMES}))
