@@ -105,7 +105,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/proxy_overrides.sh` reads."""
     return {
         "override_tools": " ".join(list_searched_tools(cluster, host)),
-        "override_users": "root" if "root" in cluster.proxy.users else "",
+        "override_users": "root",
         "override_root": "",
     }
 

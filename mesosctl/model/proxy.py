@@ -162,7 +162,8 @@ class Proxy:
     users: tuple[str, ...] = setting(
         ("root",),
         ListOf(form.USER, example="root"),
-        "Users who get the proxy's credentials, and whose own files (~/.wgetrc, ~/.m2/settings.xml) are written.",
+        "Users who get the proxy's credentials, and whose own files (~/.wgetrc, ~/.m2/settings.xml) are written. Root "
+        "is always among them.",
     )
 
     @property

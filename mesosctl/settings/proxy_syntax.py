@@ -153,6 +153,9 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
 
     `path` is the section's place in the inventory, and `reader` collects the errors and warnings.
     """
+    if "users" in values:  # root's shell and tools are tested, so root needs its own files
+        values["users"] = tuple(dict.fromkeys(("root", *values["users"])))
+
     addresses = {name: values[name] for name in ("http", "https", "ftp") if name in values}
     for name, address in addresses.items():
         values[name] = address.url

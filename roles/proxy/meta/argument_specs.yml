@@ -137,7 +137,7 @@ argument_specs:
               users:
                 type: list
                 description: Users who get the proxy's credentials, and whose own files (~/.wgetrc, ~/.m2/settings.xml)
-                  are written.
+                  are written. Root is always among them.
                 default:
                   - root
           no_proxy:

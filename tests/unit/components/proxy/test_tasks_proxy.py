@@ -21,7 +21,7 @@ from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.proxy import DOCKER_LOGIN_FILE, LOGIN_FILE
 from mesosctl.inspection.proxy import proxy_present
 from mesosctl.inspection.proxy.proxy_exceptions import find_lost_entries
-from mesosctl.inventory.load import read
+from mesosctl.inventory.load import read, read_bytes
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Clusterd, MesosPackages
 from mesosctl.model.proxy import Audience
@@ -550,3 +550,8 @@ def test_a_password_that_git_decodes_twice_gets_a_warning(password: str, is_misr
 def test_a_password_that_maven_garbles_gets_a_warning(password: str, is_misread: bool) -> None:
     warnings = proxy_advice.list_warnings(cluster(password=Secret("env:PROXY", password)))
     assert [warning.split()[0] for warning in warnings] == (["Maven"] if is_misread else [])
+
+
+def test_root_is_always_among_the_users(tmp_path: Path) -> None:
+    text = b"masters: [192.0.2.1]\nproxy: {http: 'http://192.0.2.9:3128', users: [bob]}\n"
+    assert read_bytes(text, tmp_path / "inventory.yaml").cluster.proxy.users == ("root", "bob")
