@@ -105,7 +105,7 @@ def describe_loss(old: Contents, new: Contents) -> str:
     # because an app that was created again has the same name but a new, empty volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
-        missing.append(f"volume data for {list_some(apps, 'in all')}")
+        missing.append(f"copy of an earlier or omitted volume of {list_some(apps, 'in all')}")
     return f"the new one lacks its {' and its '.join(missing)}" if missing else ""
 
 

@@ -91,17 +91,17 @@ def test_a_failed_canary_is_rolled_back_and_the_others_are_left_alone(cluster, p
 def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, workload):
     before = installed(cluster)
     with workload.unharmed():
-        agent_flags(cluster, gc_delay="6days")
+        agent_flags(cluster, gc_delay="8days")
         interrupt(cluster, "upgrade", after="== configure")
         refused = cluster.mesosctl("upgrade", "--finalize", "--yes", expect=ExitCode.REFUSED).stderr
         assert "marathon must still restart" in refused
         cluster.mesosctl("upgrade", "--to", __version__, "--yes")
-        assert all(__version__ in host and "6days" in host for host in installed(cluster))
+        assert all(__version__ in host and "8days" in host for host in installed(cluster))
         assert "mesosctl rollback" in cluster.status_text()
         workload.run({**WEB, "id": "/later", "cmd": "sleep 100003", "instances": 1})
         later = workload.tasks("/later")
 
-        agent_flags(cluster, gc_delay="5days")
+        agent_flags(cluster, gc_delay="9days")
         assert "not finalized" in cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED).stderr
         agent_flags(cluster)
         cluster.mesosctl("rollback", "--yes")

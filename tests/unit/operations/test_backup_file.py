@@ -182,7 +182,7 @@ VOLUME = SavedVolume(app="/db", instance="db.1", path="data", id="db#data#1", ho
         (
             msgspec.structs.replace(CONTENTS, volumes=(VOLUME,)),
             PASSPHRASE,
-            "the new one lacks its volume data for /db",
+            "the new one lacks its copy of an earlier or omitted volume of /db",
         ),
         (msgspec.structs.replace(CONTENTS, cluster="c2"), PASSPHRASE, "it belongs to the cluster c2"),
         (CONTENTS, Secret("test", "another one"), "it cannot be opened: the passphrase is wrong"),
@@ -209,7 +209,7 @@ def test_all_reasons_to_keep_a_file_are_given(tmp_path: Path) -> None:
     )
     kept = previous.write_over(tmp_path / "file", CONTENTS, PASSPHRASE)
     assert kept
-    assert kept.reason == "the new one lacks its jobs and its volume data for /db"
+    assert kept.reason == "the new one lacks its jobs and its copy of an earlier or omitted volume of /db"
 
 
 @pytest.mark.parametrize(
@@ -223,7 +223,7 @@ def test_the_last_copy_of_each_volume_is_kept(ids: list[str], is_kept: bool, tmp
     volumes = (other, *(msgspec.structs.replace(VOLUME, id=id) for id in ids))
     kept = previous.write_over(path, msgspec.structs.replace(CONTENTS, volumes=volumes), PASSPHRASE)
     assert bool(kept) == is_kept
-    assert not kept or "its volume data for /db" in kept.reason
+    assert not kept or "its copy of an earlier or omitted volume of /db" in kept.reason
 
 
 def test_check_needs_no_inventory_and_reads_every_volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,7 +16,7 @@ from mesosctl.errors import ExitCode
 from tests.helpers.toolkit.fake_services import MISTAKES
 from tests.unit.operations.failing_calls import CAUSES, Call, FailingCalls, Failure
 
-GOOD_EDITS = [("mesos.agent.flags.gc_delay", "3days"), ("mesos.master.flags.offer_timeout", "5mins")]
+GOOD_EDITS = [("mesos.agent.flags.gc_delay", "3weeks"), ("mesos.master.flags.offer_timeout", "5mins")]
 SCENARIOS = {
     "good-edit": ("bootstrap -y", GOOD_EDITS, 0),
     "no-task-starts": ("bootstrap -y", [MISTAKES["no task starts"]], 1),

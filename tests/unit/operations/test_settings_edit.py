@@ -168,7 +168,7 @@ def test_a_role_that_returns_is_compared_with_its_last_settings(cluster):
     assert plan(cluster)[1:] == ["monitoring.retention 365 → 15 (the line is gone)", "Older metrics will be deleted."]
 
 
-@pytest.mark.parametrize("line", ["secure", "remove a2 --force"])
+@pytest.mark.parametrize("line", ["secure", "remove a2 --force --start-empty"])
 def test_a_command_for_something_else_refuses_an_edit_with_a_caution(cluster, line):
     cluster.set("mesos.agent.flags.gc_delay", "1days")
     for option in ("--dry-run", "--yes"):

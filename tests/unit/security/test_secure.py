@@ -151,10 +151,10 @@ def test_secrets_that_another_run_has_made_are_not_replaced(inventory: Path) -> 
     assert load_inventory(inventory).vault == first.vault
 
 
-def test_a_certificate_is_replaced_before_it_ends(inventory: Path, cluster: Cluster) -> None:
+def test_a_certificate_that_ends_before_the_ca_is_replaced(inventory: Path, cluster: Cluster) -> None:
     state = ClusterState(cluster.state_dir)
     document = json.loads(state.secrets.read_text())
-    document["hosts"]["agent@a1"]["until"] -= 401 * 24 * 3600
+    document["hosts"]["agent@a1"]["until"] -= 18 * 365 * 24 * 3600  # as short as those of 0.12.0
     state.secrets.write_text(json.dumps(document))
     found = load_inventory(inventory)
     assert found.host("m1") == cluster.host("m1")
