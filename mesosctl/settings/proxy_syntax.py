@@ -60,7 +60,7 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
 def parse_no_proxy_entry(text: str) -> tuple[str, str] | None:
     """Return the key (`hosts`, `domains` or `cidrs`) for one entry of a shell's no_proxy, and its value for that key.
 
-    Return None if the entry is no name, domain, address or network.
+    Return None if the entry is not a name, domain, address or network.
     """
     if url := re.fullmatch(r"https?://([^/]+)/?", text):
         text = url[1]

@@ -16,7 +16,7 @@ from mesosctl.shared.no_proxy import is_exempt
 
 
 class ProxyRouter(urllib.request.ProxyHandler):
-    """A urllib handler that chooses the route anew for each request, also after a redirect."""
+    """A urllib handler that chooses the route for each request, also after a redirect."""
 
     proxy = ""
     """The host and port of the latest request's proxy, or "" for a direct connection. It is for error messages."""

@@ -205,7 +205,7 @@ def list_address_prefixes(cluster: Cluster) -> tuple[str, ...]:
 def split_network(text: str) -> Iterator[str]:
     """Yield an IPv4 network as beginnings of addresses, such as `10.1.`, for the tools that only compare text.
 
-    A network whose prefix length is no multiple of 8 needs several. One that is smaller than /24 yields addresses.
+    A network whose prefix length is not a multiple of 8 needs several. One smaller than /24 yields addresses.
     """
     network = ipaddress.ip_network(text)
     if network.version == 4:
