@@ -91,7 +91,9 @@ class Drain:
         """
         states = self._fetch_workloads()
         plan = self._make_plan(states, successor)
-        return replace(plan, discarded_data=self._find_discarded_data([states[move.app] for move in plan.moves]))
+        moved_ids = {move.app for move in plan.moves}
+        leaving = [state for id, state in states.items() if id in moved_ids]
+        return replace(plan, discarded_data=self._find_discarded_data(leaving))
 
     def run(self, confirmed: Moves, on_progress: Callable[[str], None]) -> None:
         """Drain the agent, and return once it has no tasks. `on_progress` is called with progress messages.
