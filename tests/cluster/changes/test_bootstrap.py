@@ -31,19 +31,21 @@ def test_dry_wet_dry(cluster: Cluster) -> None:
 
 
 def test_a_hand_edited_file_is_seen_and_put_back(cluster: Cluster) -> None:
-    before = cluster.sh("h2", "cat /etc/wgetrc /usr/local/etc/mesos/mesos-master-env.sh")
-    cluster.sh("h2", "echo '# by hand' >>/usr/local/etc/mesos/mesos-master-env.sh; sed -i '/^http_proxy/d' /etc/wgetrc")
+    before = cluster.sh("h2", "cat /root/.wgetrc /usr/local/etc/mesos/mesos-master-env.sh")
+    cluster.sh(
+        "h2", "echo '# by hand' >>/usr/local/etc/mesos/mesos-master-env.sh; sed -i '/^http_proxy/d' /root/.wgetrc"
+    )
     screen = cluster.mesosctl("plan", expect=2).stdout
     assert "-# by hand" in screen
     assert PASSWORD not in screen
     assert quote(PASSWORD, safe="") not in screen, "which is how wgetrc spells it"
     put_back = cluster.changed("bootstrap", "--yes")
     assert sorted(put_back) == [
-        "h2 block proxy in /etc/wgetrc",
+        "h2 block proxy in /root/.wgetrc",
         "h2 file /usr/local/etc/mesos/mesos-master-env.sh",
         "h2 service mesos-master",
     ]
-    assert cluster.sh("h2", "cat /etc/wgetrc /usr/local/etc/mesos/mesos-master-env.sh") == before
+    assert cluster.sh("h2", "cat /root/.wgetrc /usr/local/etc/mesos/mesos-master-env.sh") == before
     cluster.mesosctl("plan", expect=0)
 
 
