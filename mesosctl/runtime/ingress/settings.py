@@ -151,7 +151,7 @@ def read_settings(file: Path) -> IngressSettings:
         policy = settings.policy
 
     if policy.unlabelled_networks is not None:
-        networks = (*policy.unlabelled_networks, *_list_docker_networks())
+        networks = (*policy.unlabelled_networks, *_list_own_networks())
         policy = msgspec.structs.replace(policy, unlabelled_networks=networks)
 
     addresses = tuple(filter(listeners.can_listen_at, settings.addresses))
@@ -160,10 +160,18 @@ def read_settings(file: Path) -> IngressSettings:
     return msgspec.structs.replace(settings, addresses=addresses, policy=policy, own_address=own_address)
 
 
-def _list_docker_networks() -> list[str]:
-    """Return the networks of this host's Docker bridges. Containers on other hosts come from those hosts' addresses."""
-    routes = routing.read_table()
-    return sorted(str(route.network) for route in routes if route.is_direct and _DOCKER_BRIDGE.fullmatch(route.device))
+def _list_own_networks() -> list[str]:
+    """Return this host's own addresses, and the networks of its Docker bridges.
+
+    The inventory may know the host by another address. Containers on other hosts come from those hosts' addresses.
+    """
+    networks = set()
+    for route in routing.read_table():
+        if route.is_direct and _DOCKER_BRIDGE.fullmatch(route.device):
+            networks.add(str(route.network))
+        elif route.is_direct:
+            networks.add(routing.find_source_address(str(next(iter(route.network.hosts())))))
+    return sorted(filter(None, networks))
 
 
 def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIdentity:
