@@ -132,10 +132,8 @@ def test_older_settings_are_disabled_only_after_a_passed_test(cli, hosts, proxy,
     assert ("disable the older proxy in /etc/apt/apt.conf:1" in cli(f"{command} --dry-run", 2).out) == disables
 
 
-@pytest.mark.parametrize(
-    ("command", "is_new", "code"), [("proxy set", False, 1), ("bootstrap", True, 1), ("bootstrap", False, 0)]
-)
-def test_a_tool_that_keeps_another_proxy_is_reported(cli, hosts, proxy, monkeypatch, command, is_new, code):
+@pytest.mark.parametrize(("command", "is_new"), [("proxy set", False), ("bootstrap", True), ("bootstrap", False)])
+def test_a_tool_that_keeps_another_proxy_is_reported(cli, hosts, proxy, monkeypatch, command, is_new):
     give_settings(hosts, names(), declared_settings())
     hosts["a1"].facts = replace(hosts["a1"].facts, enabled=frozenset() if is_new else frozenset({"mesos-agent"}))
     answer = PrintedValues("-")
@@ -143,7 +141,7 @@ def test_a_tool_that_keeps_another_proxy_is_reported(cli, hosts, proxy, monkeypa
     answer.add_line("- saw maven http://example.com/ connector via old:1")
     monkeypatch.setattr(proxy_detours, "ask", lambda *_: {"a1": answer})
 
-    printed = " ".join("".join(cli(f"{command} -y", code)).split())
+    printed = " ".join("".join(cli(f"{command} -y", 1)).split())
     assert "maven connects to http://example.com/ through old:1" in printed
 
 
