@@ -63,9 +63,9 @@ def _wait_in_thread(pid: int, on_exit: Callable[[], object]) -> None:
     """
 
     def wait() -> None:
-        # If the process has been reaped or the loop is closed, nobody is waiting any more.
-        with suppress(ChildProcessError, RuntimeError):
+        with suppress(ChildProcessError):  # somebody else has already reaped the process
             os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+        with suppress(RuntimeError):  # the loop is closed, so nobody is waiting any more
             on_exit()
 
     # This call does not wait. It only raises ChildProcessError if the process is not a child.

@@ -52,6 +52,24 @@ def test_child_is_left_for_the_caller_to_reap(child: subprocess.Popen[bytes]) ->
     assert child.wait() == 7
 
 
+def test_child_that_somebody_else_reaps_has_exited(child: subprocess.Popen[bytes], monkeypatch) -> None:
+    reaped, waitid = threading.Event(), os.waitid
+
+    def wait_too_late(kind, pid, options):
+        if not options & os.WNOHANG:
+            reaped.wait(30)
+        return waitid(kind, pid, options)
+
+    async def watch() -> None:
+        exited = watch_exit(child.pid)
+        child.communicate()
+        reaped.set()
+        await asyncio.wait_for(exited, 30)
+
+    monkeypatch.setattr(os, "waitid", wait_too_late)
+    asyncio.run(watch())
+
+
 def test_adopted_process_is_reported_once_it_exits(child: subprocess.Popen[bytes]) -> None:
     async def watch() -> None:
         pid = int(child.stdout.readline())
