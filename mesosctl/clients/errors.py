@@ -15,6 +15,7 @@ RETRY_STATUSES = (502, 503, 504)
 """The HTTP statuses of a Marathon that does not know the leader or cannot reach it. The request may be retried."""
 LOCKED_FIX = "wait for it (mesosctl app wait ID), undo it (mesosctl app cancel ID), or replace it with --force"
 """The advice for a change that is refused because a deployment of the same app is in progress."""
+OUTDATED_FIX = "see who changed what (mesosctl app history ID), and run the command again"
 
 
 class MarathonError(MesosctlError):
@@ -49,6 +50,10 @@ class Locked(RefusedError):
     """A deployment of the same app is in progress."""
 
 
+class Outdated(RefusedError):
+    """Someone else has changed an app or a pod since it was read."""
+
+
 def make_marathon_error(
     answer: HttpAnswer, where: str, sent: object = None, *, has_login: bool = False
 ) -> MesosctlError:
@@ -70,6 +75,8 @@ def make_marathon_error(
         return _make_locked_error(body["deployments"], where)
     if answer.status == 409:
         return Exists(message, where=where)
+    if answer.status == 412:
+        return Outdated(message, where=where, fix=OUTDATED_FIX)
     if answer.status in (400, 422):
         return make_definition_error({**body, "message": message}, where, sent)
     if answer.status == 401 and has_login:

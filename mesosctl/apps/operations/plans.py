@@ -115,6 +115,12 @@ class AppsPlan(MarathonPlan):
     def select_changes(self, *kinds: ChangeKind) -> list[SpecChange]:
         return [change for change in self.changes if change.kind in kinds]
 
+    @property
+    def based_on(self) -> dict[str, str]:
+        """The version of each app and pod that the plan changes, by id. It is "" for a new one."""
+        changed = (change for change in self.changes if change.kind is not ChangeKind.NONE)
+        return {change.id: change.before.get("version", "") for change in changed}
+
 
 def add_verdict[AnyPlan: AppsPlan](
     plan: AnyPlan,

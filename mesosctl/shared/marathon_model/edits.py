@@ -54,6 +54,8 @@ class Edit(NamedTuple):
     presence: Presence = Presence.ANY
     is_partial: bool = False
     """Whether an existing app keeps its current values for the fields that the definition leaves out."""
+    based_on: str | None = None
+    """The version that the app or pod must still have, or "" if it must not exist. None accepts any version."""
 
 
 class StoredVersions(Protocol):
@@ -77,16 +79,22 @@ def split_into_requests(change: Change) -> Iterator[list[Edit]]:
     because jobs are not in the tree.
     """
     presence = Presence.NEW if change.create_only else Presence.ANY
+    versions = {make_absolute(id): version for id, version in change.based_on.items()}
+
+    def add_version(edit: Edit) -> Edit:
+        # Only the first edit of an id gets the version, because that edit changes it.
+        return edit._replace(based_on=versions.pop(edit.id, None))
+
     for raw in change.groups:
         yield [Edit("group", read_id(raw), raw)]
     if change.apps:
-        yield [Edit("app", read_id(raw), raw, presence, change.partial) for raw in change.apps]
+        yield [add_version(Edit("app", read_id(raw), raw, presence, change.partial)) for raw in change.apps]
     for raw in change.pods:
-        yield [Edit("pod", read_id(raw), raw, presence)]
+        yield [add_version(Edit("pod", read_id(raw), raw, presence))]
     if change.restarts:
-        yield [Edit("restart", make_absolute(id)) for id in change.restarts]
+        yield [add_version(Edit("restart", make_absolute(id))) for id in change.restarts]
     if change.removals:
-        yield [Edit("removal", make_absolute(id)) for id in change.removals]
+        yield [add_version(Edit("removal", make_absolute(id))) for id in change.removals]
 
 
 class TreeDraft:
@@ -134,6 +142,8 @@ class TreeDraft:
         If the edit is refused, raise RefusedEdit, InvalidJson or ValidationError. A restart changes nothing in the
         tree, so for a restart this method only checks that the app exists.
         """
+        self._require_version(edit)
+
         match edit.kind:
             case "app":
                 self._put_spec(self._admit_app(edit), edit.presence)
@@ -147,6 +157,23 @@ class TreeDraft:
                 pass
             case _:
                 raise _make_not_found_error("App", edit.id)
+
+    def _require_version(self, edit: Edit) -> None:
+        """Raise RefusedEdit if the app or pod no longer has the version that the edit is based on."""
+        if edit.based_on is None:
+            return
+
+        stored = find_spec(self._root, edit.id)
+        if edit.based_on == (stored.version if stored else ""):
+            return
+
+        if stored is None:
+            message = f"the app or pod {edit.id} does not exist any more"
+        elif edit.based_on:
+            message = f"{edit.id} has changed since version {edit.based_on}, and now has version {stored.version}"
+        else:
+            message = f"{edit.id} has been created in the meantime"
+        raise RefusedEdit(412, Code.OUTDATED, message)
 
     def _admit_app(self, edit: Edit) -> App:
         """Return the validated app that an edit results in.

@@ -3,7 +3,8 @@
 Every route of Marathon's API that changes the tree of groups goes through `TreeAdmission`. The steps are:
 
 1. Check that the caller may change these ids. A user (a "login") who is not an admin owns only certain groups.
-2. Apply the edits to a draft of the tree: parse them, check the limits, and validate them.
+2. Apply the edits to a draft of the tree: check that each app still has the version that its edit is based on,
+   parse them, check the limits, and validate them.
 3. Check the caller's rights to what the definitions contain, and that host names and DNS names are free.
 4. Plan the deployment.
 5. Check that the secrets exist, and that no other deployment locks the apps.
@@ -210,6 +211,8 @@ class TreeAdmission:
         can interfere.
         """
         self._require_own(edits)
+        if (version := self._request.query.get("basedOn")) is not None:
+            edits = [edit._replace(based_on=version) for edit in edits]
         root = self._context.marathon.root
 
         try:

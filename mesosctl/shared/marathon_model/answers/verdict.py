@@ -48,6 +48,16 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fie
     """Whether an app, pod or job that already exists is refused, as by a `POST`."""
     force: bool = False
     """Whether running deployments may be overridden."""
+    based_on: dict[str, str] = {}
+    """The versions that the author has seen, by the id of an app or pod. "" means that it did not exist.
+
+    The change is refused if any of them has another version now.
+    """
+
+    def __post_init__(self) -> None:
+        ids = {*(str(raw.get("id")) for raw in (*self.apps, *self.pods)), *self.restarts, *self.removals}
+        if unknown := self.based_on.keys() - ids:
+            raise ValueError(f"basedOn has {min(unknown)}, which is not the id of an app or a pod in the change")
 
 
 class Code(StrEnum):
@@ -69,6 +79,8 @@ class Code(StrEnum):
     """A host name, service port, DNS name or VIP already belongs to another app."""
     LOCKED = "locked"
     """A running deployment changes the same app. `force` overrides that deployment."""
+    OUTDATED = "outdated"
+    """The app or pod no longer has the version that the change is based on."""
     OVER_LIMIT = "over-limit"
 
     # Probable mistakes. They are only warnings if the stored definition has the same problem already.
