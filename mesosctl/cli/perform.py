@@ -6,8 +6,11 @@ operation's *view* (`view.py`) does the printing. For operations on hosts, `Sess
 The type variables `P`, `E` and `R` stand for an operation's plan, its progress events, and its result.
 """
 
+from functools import partial
+
 from mesosctl.cli.connection import announce_cluster
 from mesosctl.cli.questions import add_cluster_name, confirm
+from mesosctl.cli.screen import echo
 from mesosctl.cli.view import MarathonView, Presenter, View
 from mesosctl.errors import ExitCode
 lazy from mesosctl.apps.inspection.connection import ClusterConnection
@@ -31,10 +34,8 @@ def perform_on_marathon[P: marathon.MarathonPlan, E, R](
     deployment that it has accepted.
     """
     presenter = Presenter(view, dry_run=dry_run)
-    with presenter.reporting_errors():
-        if not quiet:
-            announce_cluster(connection)
 
+    def plan_and_apply() -> None:
         plan = operation.plan(connection)
         if plan.pending:
             connection.require_supported_marathon()
@@ -54,6 +55,13 @@ def perform_on_marathon[P: marathon.MarathonPlan, E, R](
             outcome = operation.apply(plan, connection, view.receive_event)
 
         presenter.show_result(plan, outcome)
+
+    with presenter.reporting_errors():
+        if not quiet:
+            announce_cluster(connection)
+
+        report = partial(echo, wrap=True, escape=True, err=True)
+        marathon.retry_if_outdated(plan_and_apply, retries=operation.retries, report=report)
     return presenter.conclude()
 
 

@@ -8,6 +8,7 @@ fields of newer Marathon releases are not lost. An `AppOrPod` is such a definiti
 
 A method that changes something usually returns the `Deployment` that Marathon has started. With `force`, the change
 overrides a deployment that is in progress. With `check`, old instances stay until their replacements have passed it.
+With `based_on`, it raises Outdated unless the app or pod still has that version. Other Marathons ignore `based_on`.
 """
 
 import re
@@ -43,6 +44,8 @@ from mesosctl.transport import TransportError
 from mesosctl.transport.http.client import HttpAnswer, HttpClient
 
 Json = dict[str, Any]
+type _Flags = Mapping[str, bool | str | None]
+"""The parameters of a query. Those without a value are not sent."""
 
 APP_STATE_PARTS = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
 """The values of the query parameter `embed` that make Marathon include an app's state in its response."""
@@ -272,15 +275,19 @@ class MarathonClient:
         replaces_definition: bool = False,
         check: StartupCheck | None = None,
         image_of: str | None = None,
+        based_on: str | None = None,
     ) -> Deployment:
         """Change an app. Omitted fields keep their values, or get their defaults with `replaces_definition`.
 
         For a rollback, `image_of` is the earlier version. The app then runs that version's image, even if its tag has
         moved since.
         """
-        query: dict[str, bool | str] = {"force": force, "partialUpdate": not replaces_definition}
-        if image_of:
-            query["imageOf"] = image_of
+        query: _Flags = {
+            "force": force,
+            "partialUpdate": not replaces_definition,
+            "imageOf": image_of,
+            "basedOn": based_on,
+        }
         return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query, check)
 
     def replace_apps(
@@ -339,10 +346,16 @@ class MarathonClient:
         self._send_request("DELETE", f"/v2/pods{_quote_id(id)}::instances/{quote(instance)}")
 
     def update_pod(
-        self, definition: Spec, *, force: bool = False, check: StartupCheck | None = None, image_of: str | None = None
+        self,
+        definition: Spec,
+        *,
+        force: bool = False,
+        check: StartupCheck | None = None,
+        image_of: str | None = None,
+        based_on: str | None = None,
     ) -> Deployment:
         """Replace a pod's definition. For a rollback, `image_of` is the earlier version."""
-        query: dict[str, str | bool] = {"force": force, "imageOf": image_of} if image_of else {"force": force}
+        query: _Flags = {"force": force, "imageOf": image_of, "basedOn": based_on}
         return self._request_change("PUT", f"/v2/pods{_quote_id(definition['id'])}", definition, query, check)
 
     def remove_pod_instances(self, id: str, instances: Sequence[str]) -> None:
@@ -381,7 +394,7 @@ class MarathonClient:
             server.close()
 
     def _request_change(
-        self, method: str, path: str, body: object, flags: Mapping[str, bool | str], check: StartupCheck | None = None
+        self, method: str, path: str, body: object, flags: _Flags, check: StartupCheck | None = None
     ) -> Deployment:
         """Send a request that starts a deployment, and return that deployment.
 
@@ -481,8 +494,9 @@ def absolute(id: str) -> str:
     return "/" + id.strip("/")
 
 
-def _format_flags(flags: Mapping[str, bool | str]) -> dict[str, str]:
-    return {name: value if isinstance(value, str) else str(value).lower() for name, value in flags.items()}
+def _format_flags(flags: _Flags) -> dict[str, str]:
+    given = ((name, value) for name, value in flags.items() if value not in (None, ""))
+    return {name: value if isinstance(value, str) else str(value).lower() for name, value in given}
 
 
 def _quote_id(id: str) -> str:

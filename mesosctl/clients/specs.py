@@ -216,6 +216,15 @@ def fetch_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
     return (marathon.pod_at if is_pod(spec) else marathon.app_at)(spec["id"], version)
 
 
+def collect_versions(group: Spec) -> dict[str, str]:
+    """Return the version of each app and pod in a group that Marathon has reported, at any depth, by id."""
+    pods = (pod.get("spec", pod) for pod in group.get("pods") or ())
+    versions = {spec["id"]: spec.get("version", "") for spec in (*(group.get("apps") or ()), *pods)}
+    for subgroup in group.get("groups") or ():
+        versions |= collect_versions(subgroup)
+    return versions
+
+
 def update(
     marathon: MarathonClient,
     spec: Spec,
@@ -225,16 +234,23 @@ def update(
     replaces_definition: bool = False,
     check: StartupCheck | None = None,
     image_of: str | None = None,
+    based_on: str | None = None,
 ) -> Deployment:
     """Set fields of the app or pod `spec`. With `replaces_definition`, all other fields are reset to their defaults."""
     if is_pod(spec):
         # A pod has no partial update, so the fields that stay must be sent too.
         kept_fields = {} if replaces_definition else definition_of(spec)
         return marathon.update_pod(
-            {**kept_fields, **fields, "id": spec["id"]}, force=force, check=check, image_of=image_of
+            {**kept_fields, **fields, "id": spec["id"]}, force=force, check=check, image_of=image_of, based_on=based_on
         )
     return marathon.update(
-        spec["id"], fields, force=force, replaces_definition=replaces_definition, check=check, image_of=image_of
+        spec["id"],
+        fields,
+        force=force,
+        replaces_definition=replaces_definition,
+        check=check,
+        image_of=image_of,
+        based_on=based_on,
     )
 
 
@@ -256,7 +272,7 @@ def stamp_pod_for_restart(spec: Spec) -> Spec:
 
 def restart(marathon: MarathonClient, spec: Spec, *, force: bool, check: StartupCheck | None = None) -> Deployment:
     if is_pod(spec):
-        return marathon.update_pod(stamp_pod_for_restart(spec), force=force, check=check)
+        return marathon.update_pod(stamp_pod_for_restart(spec), force=force, check=check, based_on=spec.get("version"))
     return marathon.restart(spec["id"], force=force, check=check)
 
 

@@ -15,6 +15,7 @@ from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.diff import list_differences
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
+from mesosctl.apps.operations.admission import require_versions
 from mesosctl.apps.operations.base import MarathonOperation
 from mesosctl.apps.operations.bulk_removal import try_to_destroy_together
 from mesosctl.apps.operations.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -94,9 +95,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             if is_obsolete and any(is_below(id, group) for group in groups_to_prune):
                 pruned.append(SpecChange(id=id, kind=ChangeKind.DESTROY, before=definition.body))
 
-        plan = ApplyPlan(
-            changes=(*desired, *pruned), groups=tuple(tree.find_group_changes()), pruned_groups=tuple(groups_to_prune)
-        )
+        changes = tuple(replace(change, based_on=tree.versions.get(change.id, "")) for change in (*desired, *pruned))
+        plan = ApplyPlan(changes=changes, groups=tuple(tree.find_group_changes()), pruned_groups=tuple(groups_to_prune))
         # Have Marathon validate the `desired` changes in a dry run. Then divide the changes into waves, so that each
         # app is deployed after the apps that it depends on.
         plan = complete_plan(
@@ -129,6 +129,9 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
     def apply(self, plan: ApplyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the release, store the jobs, and then destroy what is pruned."""
+        if plan.question:
+            require_versions(connection.marathon, plan.based_on)
+
         release = AppsRelease(
             plan, connection, emit, self.options, title="apply", force=self.force, rolls_back=self.rolls_back
         )

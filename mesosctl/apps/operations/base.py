@@ -7,8 +7,10 @@ the user.
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from typing import ClassVar
 
 from mesosctl.apps.inspection.connection import ClusterConnection
+from mesosctl.clients.errors import Outdated
 from mesosctl.errors import MesosctlError
 from mesosctl.support.frozen import frozen
 
@@ -36,6 +38,12 @@ class MarathonPlan:
 class MarathonOperation[P: MarathonPlan, E, R](ABC):
     """One command's change. `P`, `E` and `R` are the types of its plan, its events and its outcome."""
 
+    retries: ClassVar[int] = 0
+    """How often to start over if someone else changes the app between `plan` and `apply`.
+
+    Starting over suits an operation that asks no question, and means the same whatever the other change was.
+    """
+
     @abstractmethod
     def plan(self, connection: ClusterConnection) -> P:
         """Work out what has to be done, without changing anything. A dry run ends here. May raise MesosctlError."""
@@ -46,3 +54,13 @@ class MarathonOperation[P: MarathonPlan, E, R](ABC):
 
         If this method raises MesosctlError, the events emitted so far show what has been done.
         """
+
+
+def retry_if_outdated(plan_and_apply: Callable[[], None], *, retries: int, report: Callable[[str], None]) -> None:
+    """Call `plan_and_apply`, and repeat it up to `retries` times if it raises Outdated."""
+    for _ in range(retries):
+        try:
+            return plan_and_apply()
+        except Outdated as error:
+            report(f"{error.what}; trying again")
+    return plan_and_apply()

@@ -50,6 +50,8 @@ class SpecChange:
     """The differences as a unified diff, without secrets."""
     wants_zero_instances: bool = False
     """Whether the user's definition explicitly sets the number of instances to 0."""
+    based_on: str = ""
+    """The version of `before`, for a change that must not overwrite a later version. It is "" for a new app or pod."""
 
     @property
     def instances_before(self) -> int:
@@ -83,6 +85,7 @@ def compare_specs(
         after=after,
         fields=fields,
         diff=tuple(diff_update(before, after, replaces_definition=replaces_definition)) if fields else (),
+        based_on=before.get("version", ""),
     )
 
 
@@ -118,8 +121,7 @@ class AppsPlan(MarathonPlan):
     @property
     def based_on(self) -> dict[str, str]:
         """The version of each app and pod that the plan changes, by id. It is "" for a new one."""
-        changed = (change for change in self.changes if change.kind is not ChangeKind.NONE)
-        return {change.id: change.before.get("version", "") for change in changed}
+        return {change.id: change.based_on for change in self.changes if change.kind is not ChangeKind.NONE}
 
 
 def add_verdict[AnyPlan: AppsPlan](

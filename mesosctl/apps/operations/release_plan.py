@@ -85,7 +85,9 @@ class DesiredTree:
         *,
         creates_only: bool = False,
     ) -> None:
-        self.present = {member.id: member for member in list_group_members(marathon.group("/"))}
+        root = marathon.group("/")
+        self.present = {member.id: member for member in list_group_members(root)}
+        self.versions = specs.collect_versions(root)
         self.warnings = file_warnings(definitions)
         self.members: list[Definition] = []
         for member in (member for definition in definitions for member in definition.members):

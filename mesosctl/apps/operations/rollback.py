@@ -182,6 +182,7 @@ def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan, check: Start
         replaces_definition=True,
         check=check,
         image_of=plan.version,
+        based_on=change.based_on,
     )
 
 
