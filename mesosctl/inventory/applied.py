@@ -42,7 +42,7 @@ SCOPES = {
     "volume_retention": Scope(role=Role.AGENT),
     "names": Scope("names_service", Role.AGENT),
     "mesos.agent": Scope(role=Role.AGENT),
-    "mesos.master": Scope(role=Role.MASTER),
+    **dict.fromkeys(("mesos.master", "frameworks"), Scope(role=Role.MASTER)),
     "zookeeper": Scope("zookeeper", Role.ZOOKEEPER),
     "marathon": Scope("marathon", Role.MARATHON),
     "ingress": Scope("ingress_service", Role.INGRESS, "proxy-ingress"),

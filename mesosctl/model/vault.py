@@ -56,6 +56,11 @@ def agent_principal(host: str) -> str:
     return f"{AGENT}@{host}"
 
 
+def framework_key(name: str) -> str:
+    """Return the key under which `Generation.passwords` may store the password of one of the `frameworks`."""
+    return f"framework:{name}"
+
+
 def ingress_principal(host: str) -> str:
     """Return the principal with which a host's ingress (its HTTP proxy for apps) logs in to Marathon.
 
@@ -275,6 +280,15 @@ class Vault:
             principal in (revocation.host, agent_principal(revocation.host)) for revocation in self.revoked
         )
         return tuple(_derive_secret(generation.seed, f"{principal} {times_revoked}") for generation in self.generations)
+
+    def get_framework_password(self, name: str) -> str:
+        """Return the generated password of one of the inventory's `frameworks`.
+
+        It is derived, so all operators' machines agree on it from the moment that the framework is declared. A rotation
+        must keep it, and therefore stores it in the new generation.
+        """
+        key = framework_key(name)
+        return self.newest.passwords.get(key) or _derive_secret(self.newest.seed, key)
 
     @property
     def exposed_to(self) -> tuple[str, ...]:

@@ -35,6 +35,7 @@ from mesosctl.model.vault import (
     agent_principal,
     drop_revoked,
     fingerprint,
+    framework_key,
     ingress_principal,
 )
 from mesosctl.security import certificates, vault_merge
@@ -353,11 +354,21 @@ def add_new_generation(vault: Vault, cluster: DeclaredCluster) -> Vault:
     """Return the vault at the first step of a rotation, with a new generation that is accepted but not yet used."""
     new = create_generation(cluster.name, datetime.now(UTC))
     # The new generation must count as the newest, even if another machine's clock was ahead.
-    new = replace(new, made=max(new.made, vault.newest.made + 1))
+    new = _keep_framework_passwords(replace(new, made=max(new.made, vault.newest.made + 1)), vault, cluster)
     # Apache Mesos can log in to ZooKeeper with only one password, so the new generation keeps the old password.
     if not cluster.can(Capability.TWO_PASSWORDS):
         new = replace(new, zookeeper=vault.zookeeper)
     return replace(vault, generations=(*vault.generations, new), rotating=True)
+
+
+def _keep_framework_passwords(new: Generation, vault: Vault, cluster: DeclaredCluster) -> Generation:
+    """Return a new generation with the generated passwords that the cluster's frameworks have in `vault`."""
+    kept = {
+        framework_key(name): vault.get_framework_password(name)
+        for name, framework in cluster.frameworks.items()
+        if not framework.secret
+    }
+    return replace(new, passwords={**new.passwords, **kept})
 
 
 def replace_ca(vault: Vault, cluster: DeclaredCluster) -> Vault:
@@ -367,6 +378,7 @@ def replace_ca(vault: Vault, cluster: DeclaredCluster) -> Vault:
     """
     now = datetime.now(UTC)
     new = replace(vault.generations[0], authority=certificates.create_ca(cluster.name, now))
+    new = _keep_framework_passwords(new, vault, cluster)
     retired = (*vault.retired, *(authority.fingerprint for authority in vault.authorities))
     return replace(vault, generations=(new,), hosts={}, rotating=False, retired=retired)
 

@@ -12,6 +12,7 @@ from mesosctl.model import DeclaredCluster, Role
 from mesosctl.settings.reader import SettingsReader
 lazy from mesosctl.inventory import ingress, input_limits, names
 lazy from mesosctl.inventory.browser_certificate import check_browser_certificate
+lazy from mesosctl.inventory.checks.frameworks import check_frameworks
 
 
 def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -69,5 +70,7 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     security.check_group_users(cluster, reader)
     security.check_task_separation(cluster, reader)
     security.check_registry_logins(cluster, reader)
+    if cluster.frameworks:
+        check_frameworks(cluster, reader)
     flags.check_container_proxy(cluster, reader)
     ports.check_ports(cluster, reader)

@@ -25,6 +25,7 @@ from mesosctl.model.vault import (
     Identity,
     Vault,
     agent_principal,
+    framework_key,
     parse_authorities,
 )
 from mesosctl.operations import workflow
@@ -225,6 +226,9 @@ def _parse_generations(
             passwords[principal] = _pick_password(listed, index)
         if seeds:
             passwords |= {name: seeds[index][name] for name in (AGENT, SEED)}
+        for entry in credentials:
+            if entry["principal"] in cluster.frameworks:
+                passwords[framework_key(entry["principal"])] = entry["secret"]
 
         generations.append(
             Generation(

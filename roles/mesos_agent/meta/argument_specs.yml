@@ -394,6 +394,10 @@ argument_specs:
                 type: int
                 description: 'Port of the web interface and the API. Range: 1-65535.'
                 default: 8080
+          frameworks:
+            type: dict
+            description: 'The frameworks beside Marathon, by name. Each gets a principal of that name, a
+              role and a Unix account. Example: C({spark: {limit: {cpus: 8, mem: 16384}}}).'
       mesosctl_host:
         type: dict
         description: The settings of one host.

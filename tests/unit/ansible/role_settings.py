@@ -40,10 +40,10 @@ READ_BY = {
     "proxy": "proxy no_proxy",
     "docker": "defaults bundle docker unmanaged_files",
     "zookeeper": "defaults secure bundle browser_hosts limits.nofile java zookeeper",
-    "mesos_master": f"{_OF_MESOS} hosts_file mesos.cluster mesos.quorum mesos.quick_detection mesos.master "
+    "mesos_master": f"frameworks {_OF_MESOS} hosts_file mesos.cluster mesos.quorum mesos.quick_detection mesos.master "
     "mesos.agent.port marathon.port",
     "mesos_names": f"{_OF_BALANCERS} names mesos.agent.port unmanaged_files",
-    "mesos_agent": f"{_OF_MESOS} hosts_file host_settings volume_retention tasks names docker.logins "
+    "mesos_agent": f"frameworks {_OF_MESOS} hosts_file host_settings volume_retention tasks names docker.logins "
     "mesos.quick_detection mesos.master.port mesos.agent marathon.port firewall task_ports",
     "marathon": f"{_OF_MESOS} browser_certificate java marathon tasks.pull_latest tasks.volume_grace_period",
     "mesos_ingress": f"{_OF_BALANCERS} optional_roles ingress ssh.port monitoring.node_port",

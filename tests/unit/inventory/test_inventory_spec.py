@@ -47,6 +47,8 @@ KEYS_WITHOUT_FIELD = {
 }
 """Every other key must be declared on its field, with `setting` or `inventory_key`."""
 OTHER_DEFAULTS = {
+    "Framework.role": None,
+    "Framework.users": None,
     "Mesos.quorum": "auto",
     "Mesos.cluster": None,
     "Host.address": None,
