@@ -68,6 +68,7 @@ class OfferAcceptor:
         ids = [offer_id.value for offer_id in call.offer_ids]
         problem = validate_offers(ids, self._state.offers, framework) if ids else "No offers specified"
         if problem is not None:
+            self._offers.held.on_answered_late(framework, is_accept=bool(call.operations))
             self._refuse_call(framework, ids, call.operations, f"Task launched with invalid offers: {problem}")
             return
 
@@ -76,6 +77,7 @@ class OfferAcceptor:
         left = NOTHING
         self._offered_shared_volumes = NOTHING
         framework.counters["offers", "accepted"] += len(offers)
+        filters = call.filters or Filters()
         for offer in offers:
             self._offers.remove(offer)
             left += offer.resources
@@ -90,9 +92,12 @@ class OfferAcceptor:
         finally:
             # The offers are gone, so after an unexpected error nothing else would ever free their resources.
             if left:
-                self._state.allocator.recover_resources(framework.id, agent.id, left, call.filters or Filters())
+                self._state.allocator.recover_resources(framework.id, agent.id, left, filters)
 
-        if left and len(agent.tasks) > tasks_before:
+        has_launched = len(agent.tasks) > tasks_before
+        for offer in offers:
+            self._offers.held.on_answered(framework, offer, wants_it_again=not (has_launched or filters.refuse_seconds))
+        if left and has_launched:
             # A task was launched, and the framework's next task may be waiting for the rest of the resources. So offer
             # the rest again soon, even if the call has not set a short refusal time in `filters`.
             self._offers.on_resources_freed(agent.id)

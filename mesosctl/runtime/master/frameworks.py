@@ -173,6 +173,7 @@ class Frameworks:
         if not has_unknown_role(framework, roles):
             framework.suppressed -= set(roles or framework.roles)
             self._state.allocator.revive(framework.id, roles)
+            self._offers.held.on_revived(framework)
             self._offers.allocate_soon()
 
     def suppress(self, framework: Framework, call: Call.Suppress | None) -> None:
@@ -302,6 +303,7 @@ class Frameworks:
         framework.stream = stream
         framework.pid = pid
         framework.aborted = False
+        self._offers.held.on_subscribed(framework)
         log.info("Framework %s (%s) is subscribed", framework.id, framework.info.name)
         framework.counters["calls", Call.Type.SUBSCRIBE] += 1
 
@@ -344,6 +346,7 @@ class Frameworks:
     def _withdraw_offers(self, framework: Framework) -> None:
         """Withdraw a framework's offers. Its scheduler is no longer listening, and so is not told."""
         for offer in [*framework.offers.values()]:
+            self._offers.held.on_unanswered(offer)
             self._offers.give_back(offer)
 
     def _record_task_killed(self, framework: Framework, task: MasterTask) -> None:

@@ -2,6 +2,7 @@
 
 To *allocate* an agent means to ask the allocator which frameworks get the agent's free resources. The allocator counts
 offered resources as used by the framework until the offer is accepted, declined, rescinded or timed out.
+`held_offers.py` decides what happens if a framework does not answer.
 
 This module runs the allocator:
 
@@ -13,11 +14,14 @@ This module runs the allocator:
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import logging
+from collections.abc import Collection
 
 from msgspec.structs import replace
 
 from mesosctl.runtime import docker_down
+from mesosctl.runtime.master.allocator import Allocation
+from mesosctl.runtime.master.held_offers import HeldOffers
 from mesosctl.runtime.master.records import Capability, Framework, MasterOffer, RegisteredAgent
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.protocol import offers as wire
@@ -25,6 +29,8 @@ from mesosctl.runtime.protocol.basics import URL, Address, AgentID, ExecutorID, 
 from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
+
+log = logging.getLogger(__name__)
 
 _GATHERING_SECONDS = 0.01
 """How long to wait after resources have become free. Resources freed meanwhile join the same allocation."""
@@ -41,6 +47,7 @@ class Offers:
 
     def __init__(self, state: State) -> None:
         self._state = state
+        self.held = HeldOffers(state)
         # The allocator calls `freed` with the id of an agent on which resources have become free.
         state.allocator.freed = self.on_resources_freed
         self._requested_agents: set[str] | None = set()
@@ -75,11 +82,15 @@ class Offers:
 
     def decline(self, framework: Framework, call: Call.Decline) -> None:
         """Handle a DECLINE call. Ids that do not belong to an outstanding offer of the framework are ignored."""
+        filters = call.filters or Filters()
         for offer_id in call.offer_ids:
             offer = framework.offers.get(offer_id.value)
-            if offer is not None:
-                framework.counters["offers", "declined"] += 1
-                self.give_back(offer, call.filters or Filters())
+            if offer is None:
+                self.held.on_answered_late(framework, is_accept=False)
+                continue
+            framework.counters["offers", "declined"] += 1
+            self.held.on_answered(framework, offer, wants_it_again=filters.refuse_seconds == 0)
+            self.give_back(offer, filters)
 
     def give_back(self, offer: MasterOffer, filters: Filters | None = None) -> None:
         """Remove an offer and return its resources to the allocator, without telling the framework.
@@ -119,9 +130,24 @@ class Offers:
         del self._state.agents[offer.agent_id].offers[offer.id]
 
     def _tick(self) -> None:
-        """Schedule the next periodic allocation, and allocate all agents now."""
+        """Schedule the next periodic allocation, rescind the overdue offers, and allocate all agents."""
         self.start()
+
+        overdue = self.held.find_overdue()
+        for framework_id in dict.fromkeys(offer.framework_id for offer in overdue):
+            name = self._state.frameworks[framework_id].info.name
+            log.info(
+                "Rescinding offers that framework %s (%s) has not answered, for other frameworks", framework_id, name
+            )
+        for offer in overdue:
+            self.held.pass_over_holder(offer)
+            self._expire(offer)
+
         self._allocate(agent_ids=None)
+
+    def _expire(self, offer: MasterOffer) -> None:
+        self.held.on_unanswered(offer)
+        self.rescind(offer)
 
     def _allocate_requested(self) -> None:
         assert self._requested_at is not None
@@ -137,19 +163,23 @@ class Offers:
         self._next_freed_allocation_at = self._state.clock.monotonic() + pause
         self._allocate(freed)
 
-    def _allocate(self, agent_ids: Iterable[str] | None) -> None:
+    def _allocate(self, agent_ids: Collection[str] | None) -> None:
         """Run the allocator for these agents, or for all if None. Send each framework its new offers in one event."""
         offers_by_framework: dict[str, list[wire.Offer]] = {}
         began = self._state.clock.monotonic()
-        # The ids are sorted so that the allocator's shuffle is the only source of randomness. A simulation can then be
-        # repeated from its seed.
-        allocations = self._state.allocator.allocate(None if agent_ids is None else sorted(agent_ids))
+        allocations = self._run_allocator(agent_ids)
         self._state.timings.allocation.add(self._state.clock.monotonic() - began)
 
-        for allocation in allocations:
+        for allocation, earlier_holders in allocations:
             framework, agent = self._state.frameworks[allocation.framework_id], self._state.agents[allocation.agent_id]
             offer = MasterOffer(
-                self._state.new_offer_id(), framework.id, agent.id, allocation.role, allocation.resources
+                self._state.new_offer_id(),
+                framework.id,
+                agent.id,
+                allocation.role,
+                allocation.resources,
+                sent_at=began,
+                earlier_holders=earlier_holders,
             )
             self._record_offer(offer, framework, agent)
             message = build_offer_message(offer, framework, agent)
@@ -164,13 +194,26 @@ class Offers:
             self._state.frameworks[framework_id].counters["offers", "sent"] += len(offers)
             self._state.send(self._state.frameworks[framework_id], event)
 
+    def _run_allocator(self, agent_ids: Collection[str] | None) -> list[tuple[Allocation, frozenset[str]]]:
+        """Allocate the held-up resources, and then the rest. Return each allocation with its `earlier_holders`."""
+        allocator = self._state.allocator
+        allocations: list[tuple[Allocation, frozenset[str]]] = []
+        # The ids are sorted so that the allocator's shuffle is the only source of randomness. A simulation can then be
+        # repeated from its seed.
+        for framework_id, holders_by_agent in self.held.take_first_turns(agent_ids):
+            for allocation in allocator.allocate(sorted(holders_by_agent), only_to=framework_id):
+                allocations.append((allocation, holders_by_agent[allocation.agent_id]))
+        for allocation in allocator.allocate(None if agent_ids is None else sorted(agent_ids)):
+            allocations.append((allocation, frozenset()))
+        return allocations
+
     def _record_offer(self, offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> None:
         """Add an offer to the master's records, and start its timeout if `offer_timeout` is set."""
         self._state.offers[offer.id] = offer
         framework.offers[offer.id] = offer
         agent.offers[offer.id] = offer
         if self._state.options.offer_timeout is not None:
-            offer.timeout = self._state.clock.after(self._state.options.offer_timeout, lambda: self.rescind(offer))
+            offer.timeout = self._state.clock.after(self._state.options.offer_timeout, lambda: self._expire(offer))
 
 
 def build_offer_message(offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> wire.Offer:

@@ -10,6 +10,7 @@ from collections import Counter, deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import lru_cache
+from math import inf
 
 import msgspec
 from msgspec import Struct
@@ -107,7 +108,26 @@ class MasterOffer:
     agent_id: str
     role: str
     resources: Resources
+    sent_at: float
+    """When the offer was made, by the monotonic clock."""
+    earlier_holders: frozenset[str] = frozenset()
+    """If the framework was served first because the resources were held up: the frameworks that had them before."""
     timeout: Timer | None = None
+
+
+@dataclass
+class Conduct:
+    """How a framework has asked for offers and answered them (see `held_offers.py`), by the monotonic clock."""
+
+    asked_at: float = -inf
+    """When the framework last sent SUBSCRIBE or REVIVE."""
+    revived_at: float | None = None
+    is_responsive: bool = False
+    """Whether the framework has answered an offer, and has not let any become overdue since."""
+    silent_since: float | None = None
+    """When the first offer was made that the framework has let become overdue since its last timely answer."""
+    excused_until: float = -inf
+    """Until when the framework may hold offers for longer, because it has shown that it is slow."""
 
 
 @dataclass(frozen=True)
@@ -159,6 +179,7 @@ class Framework:
     executors: dict[tuple[str, str], MasterExecutor] = field(default_factory=dict)
     """The framework's executors, by agent id and executor id."""
     offers: dict[str, MasterOffer] = field(default_factory=dict)
+    conduct: Conduct = field(default_factory=Conduct)
     used: Resources = field(default_factory=Resources)
     counters: Counter[tuple[str, str | None]] = field(default_factory=Counter)
     """Counts for the metrics, such as how many offers the framework has declined.

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 
 import pytest
 
+from mesosctl.runtime.master.held_offers import HeldOffers
 from tests.conftest import CHANCE
 from tests.helpers.cases import limit_cases
 from tests.unit.simulation.mistakes import FIRST_SEED, MISTAKES, Mistake
@@ -53,8 +54,11 @@ def test_clusters(first: int) -> None:
     _run_all(range(first, first + limit_cases(_BATCH)))
 
 
-def test_a_restarted_agent_claims_nothing_for_a_dead_executor() -> None:
+def test_a_restarted_agent_claims_nothing_for_a_dead_executor(monkeypatch: pytest.MonkeyPatch) -> None:
     """In this run, a full agent recovers an executor that has exited, but whose updates are not acknowledged."""
+    # The seed leads there only if the frameworks keep their offers.
+    monkeypatch.setattr(HeldOffers, "find_overdue", lambda self: [])
+    monkeypatch.setattr(HeldOffers, "take_first_turns", lambda self, agent_ids: ())
     world = run(898291052, traced=True)
     assert any("ExecutorExited" in line for line in world.trace)
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from math import inf
 from typing import NamedTuple
 
 from mesosctl.runtime.agent_protocol import Withheld
@@ -55,6 +56,8 @@ class FrameworkAccount:
 
     def __init__(self, info: FrameworkInfo, suppressed: Iterable[str], constraints: Constraints, active: bool) -> None:
         self.active = active
+        self.passed_over_until = -inf
+        """The monotonic time before which the framework gets no offers, because it has not answered earlier ones."""
         self.suppressed: set[str] = set()
         """The roles in which the framework has asked not to get offers."""
         self.agents: set[str] = set()

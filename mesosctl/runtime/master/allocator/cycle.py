@@ -49,6 +49,8 @@ class Cycle:
     roles: RoleTree
     quota: QuotaTracker
     give: Callable[[Turn, AgentAccount, Resources], None]
+    only_to: str | None = None
+    """The id of the only framework to serve, or None to serve all."""
 
     def __post_init__(self) -> None:
         self._minimum = [Quantities.from_floats(amounts) for amounts in self.options.min_allocatable]
@@ -99,6 +101,8 @@ class Cycle:
         covers all the resources that it could use.
         """
         framework = self.frameworks[framework_id]
+        if self.only_to not in (None, framework_id) or self.now < framework.passed_over_until:
+            return None
         # An earlier cycle may have found that the framework's filters cover everything that this agent has free.
         if framework.has_cached_refusal(role, agent, self.now):
             return None

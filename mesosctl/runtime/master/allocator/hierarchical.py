@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from copy import copy
 from random import Random
 
 from mesosctl.runtime.agent_protocol import Withheld
@@ -142,6 +143,10 @@ class Allocator:
         framework.suppressed -= revived
         framework.drop_role_filters(revived)
         self._update_active_roles(framework_id)
+
+    def pass_over(self, framework_id: str, seconds: float) -> None:
+        """Make no offers to a framework for this long, even if it revives offers. 0 ends an earlier pause."""
+        self._frameworks[framework_id].passed_over_until = self._clock.monotonic() + seconds
 
     def _update_active_roles(self, framework_id: str) -> None:
         """Tell the role tree, for each of a framework's roles, whether the framework is waiting for offers."""
@@ -369,11 +374,11 @@ class Allocator:
 
     # The cycle.
 
-    def allocate(self, agent_ids: Iterable[str] | None = None) -> list[Allocation]:
+    def allocate(self, agent_ids: Iterable[str] | None = None, *, only_to: str | None = None) -> list[Allocation]:
         """Run one allocation cycle over these agents, or over all agents if `agent_ids` is None.
 
         Return at most one Allocation for each framework, role and agent. Unknown agents are ignored. The master calls
-        this at least every `allocation_interval`.
+        this at least every `allocation_interval`. If `only_to` is the id of a framework, no other is served.
         """
         # After a failover with quota, wait for the agents to come back (see `restore_after_election`).
         if self._clock.monotonic() < self._paused_until:
@@ -390,6 +395,31 @@ class Allocator:
             key = (turn.framework_id, turn.role, agent.id)
             allocated_resources[key] = allocated_resources.get(key, Resources()) + resources
 
+        self._run_cycle(agents, give, only_to)
+        return [
+            Allocation(framework_id, role, agent_id, resources)
+            for (framework_id, role, agent_id), resources in allocated_resources.items()
+        ]
+
+    def would_offer(self, framework_id: str, agent_id: str, offered: Iterable[Resources]) -> bool:
+        """Check whether a framework would get an offer of an agent if others gave up these offered resources."""
+        # Shared volumes are free even while they are offered.
+        returned = sum(offered, Resources()).filter(lambda kind: kind.shared is None)
+        agent = copy(self._agents[agent_id])
+        agent.free += returned.to_unallocated()
+        amounts_by_role = {role: sum_open_resources(held) for role, held in returned.allocations().items()}
+
+        turns: list[Turn] = []
+        for role, amounts in amounts_by_role.items():
+            self._quota.give_back(role, amounts)
+        self._run_cycle([agent], lambda turn, agent, resources: turns.append(turn), framework_id)
+        for role, amounts in amounts_by_role.items():
+            self._quota.use(role, amounts)
+        return bool(turns)
+
+    def _run_cycle(
+        self, agents: list[AgentAccount], give: Callable[[Turn, AgentAccount, Resources], None], only_to: str | None
+    ) -> None:
         cycle = Cycle(
             options=self._options,
             now=self._clock.monotonic(),
@@ -397,6 +427,7 @@ class Allocator:
             roles=self._roles,
             quota=self._quota,
             give=give,
+            only_to=only_to,
         )
 
         if any(self._quota.guarantees.values()):
@@ -406,11 +437,6 @@ class Allocator:
         self._random.shuffle(agents)
         for agent in agents:
             cycle.share_out(agent)
-
-        return [
-            Allocation(framework_id, role, agent_id, resources)
-            for (framework_id, role, agent_id), resources in allocated_resources.items()
-        ]
 
     def _is_offerable(self, agent: AgentAccount) -> bool:
         return agent.active and (self._whitelist is None or agent.info.hostname in self._whitelist)
