@@ -4,12 +4,11 @@ The response is an error, and the request never reaches the server's routes. The
 or a request for a password. A script would follow a redirect and succeed, so nobody would notice that it keeps sending
 its password unencrypted.
 
-The cluster's own programs get no response at all. When their connection is closed, they try again with TLS (see the
-module `tls_choice`). An error status would do harm. For example, an executor may have been started before the cluster
-switched to TLS. After an error status, it would conclude that its agent rejects it, and would kill its task.
-
-Executors keep running when mesosctl is upgraded. So the test for the cluster's own programs must also recognize the
-executors of all earlier releases of mesosctl.
+Only browsers and command-line clients such as curl get the response. Programs and libraries get none, because many
+take a closed connection as the sign to use TLS: the cluster's own programs (see the module `tls_choice`), and clients
+such as mesoshttp. An error status would do harm. mesoshttp would conclude that the port speaks plain HTTP, and send its
+secret that way. An executor that was started before the cluster switched to TLS would conclude that its agent rejects
+it, and would kill its task.
 """
 
 from __future__ import annotations
@@ -26,8 +25,8 @@ MAX_DISCARDED_BYTES = 2**20
 _METHOD = re.compile(rb"[A-Z]{1,16}(?: |\Z)")
 _REQUEST_LINE = re.compile(r"([A-Z]+) (\S+) HTTP/1\.[01]")
 _HOST = re.compile(r"([A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])(:[0-9]{1,5})?")
-_CLUSTER_PROGRAM = re.compile(r"aiohttp/|^libprocess/|^mesos-")
-"""Matches the `User-Agent` of this project's servers, which use aiohttp, and of Apache Mesos' library libmesos."""
+_PERSONAL_CLIENTS = ("Mozilla/", "curl/", "Wget/", "HTTPie/")
+"""How the `User-Agent` of a browser or a command-line client begins."""
 _FRAMEWORK_APIS = ("/api/v1/executor", "/api/v1/scheduler")
 
 
@@ -44,7 +43,7 @@ async def send_https_hint(connection: socket.socket) -> None:
     The caller must close the socket, and must limit how long this takes, as for any unauthenticated connection.
     """
     request = _parse_head(await _read_head(connection))
-    if request is None or _is_from_cluster_program(request):
+    if request is None or not _is_from_person(request):
         return
 
     await asyncio.get_running_loop().sock_sendall(connection, _build_answer(request))
@@ -81,16 +80,12 @@ def _parse_head(head: bytes) -> _Request | None:
     return _Request(method=request_line[1], path=request_line[2].partition("?")[0], headers=headers)
 
 
-def _is_from_cluster_program(request: _Request) -> bool:
-    """Check whether a request seems to come from a part of the cluster or from mesosctl, and not from a person."""
-    # Browsers, curl and wget send a User-Agent. Executors, the probes of `tls_choice` and mesosctl itself do not.
-    user_agent = request.headers.get("user-agent", "")
-    if not user_agent or _CLUSTER_PROGRAM.search(user_agent):
-        return True
-
+def _is_from_person(request: _Request) -> bool:
     # A standby Marathon keeps the client's User-Agent when it forwards a request to the leader, but adds
     # X-Marathon-Via. Only programs use the APIs for executors and schedulers.
-    return "x-marathon-via" in request.headers or request.path.endswith(_FRAMEWORK_APIS)
+    if "x-marathon-via" in request.headers or request.path.endswith(_FRAMEWORK_APIS):
+        return False
+    return request.headers.get("user-agent", "").startswith(_PERSONAL_CLIENTS)
 
 
 def _build_answer(request: _Request) -> bytes:

@@ -62,7 +62,7 @@ def exchange(settings, *pieces):
     return asyncio.run(scenario())
 
 
-@pytest.mark.parametrize("client", ["curl/8.5.0", "Mozilla/5.0 (X11; Linux x86_64)", "Wget/1.21", "python-requests/2"])
+@pytest.mark.parametrize("client", ["curl/8.5.0", "Mozilla/5.0 (X11; Linux x86_64)", "Wget/1.21", "HTTPie/3.2.2"])
 def test_a_person_gets_one_line_and_neither_a_redirect_nor_a_password_prompt(settings, client):
     head, _, body = exchange(settings, request(f"User-Agent: {client}")).partition(b"\r\n\r\n")
     assert body == HINT
@@ -100,9 +100,10 @@ def test_only_a_well_formed_host_is_repeated(settings, host, address):
         pytest.param(request(), id="mesosctl"),
         pytest.param(request("User-Agent: Python/3.11 aiohttp/3.13.2"), id="agent, master or scheduler"),
         pytest.param(request("User-Agent: libprocess/scheduler@127.0.0.1:1"), id="libmesos"),
+        pytest.param(request("User-Agent: python-requests/2.32.5"), id="probe of mesoshttp"),
         pytest.param(request("User-Agent: mesos-executor"), id="health check"),
         pytest.param(request(CURL, f"{VIA_HEADER}: 1.1 m2:8080"), id="forwarded by Marathon"),
-        pytest.param(request("User-Agent: Go", line="POST /slave(1)/api/v1/executor HTTP/1.1"), id="other executor"),
+        pytest.param(request(CURL, line="POST /slave(1)/api/v1/executor HTTP/1.1"), id="other executor"),
         pytest.param(b"\x00\x01binary", id="not HTTP"),
         pytest.param(b"GET nonsense\r\n\r\n", id="bad request line"),
         pytest.param(request(CURL, "Cookie: " + "x" * MAX_HEAD_BYTES), id="long head"),
