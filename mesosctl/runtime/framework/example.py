@@ -2,7 +2,7 @@
 
     python -m mesosctl.runtime.framework.example zk://zk1:2181/mesos 'echo hello' 'sleep 5' true
 
-A secured cluster also needs `--principal`, that principal's secret in the variable MESOS_SECRET, and `--ca`.
+On a secured cluster, first set the variables that `mesosctl framework credentials` prints.
 
 A command that fails is tried again, up to three times in all. Tasks keep running when a master fails or this program
 loses its connection. The exit status is 0 if all commands have succeeded, and 1 otherwise.
@@ -150,11 +150,14 @@ async def run(
     commands: Sequence[str],
     *,
     user: str | None = None,
+    role: str | None = None,
     credential: Credential | None = None,
     tls: ssl.SSLContext | None = None,
 ) -> bool:
     """Register a framework with `master`, run the commands, and return whether all of them succeeded."""
-    info = FrameworkInfo(user=user or getpass.getuser(), name="example", failover_timeout=60.0, checkpoint=True)
+    info = FrameworkInfo(
+        user=user or getpass.getuser(), name="example", role=role, failover_timeout=60.0, checkpoint=True
+    )
     async with Scheduler(master, info, credential=credential, tls=tls) as scheduler:
         return await Commands(scheduler, commands).run()
 
@@ -163,15 +166,19 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Run commands on a Mesos cluster.")
     parser.add_argument("master", help="host:port, zk://host:port,…/path or file:///path")
     parser.add_argument("command", nargs="+", help="shell command to run on an agent")
-    parser.add_argument("--user", help="the account on the agents that runs the commands; default: your own name")
-    parser.add_argument("--principal", help="log in with this name and the secret in $MESOS_SECRET")
-    parser.add_argument("--ca", metavar="FILE", help="the CA certificate of a secured cluster")
+    for option, variable, meaning in (
+        ("--user", "MESOS_USER", "the account on the agents that runs the commands, if not your own"),
+        ("--principal", "MESOS_PRINCIPAL", "log in with this name and the secret in $MESOS_SECRET"),
+        ("--ca", "MESOS_CA_FILE", "the file with the CA certificate of a secured cluster"),
+    ):
+        parser.add_argument(option, default=os.environ.get(variable), help=f"{meaning}; default: ${variable}")
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.WARNING, format="%(message)s")
 
     try:
         credential, tls = _read_credential(arguments.principal), _load_tls_context(arguments.ca)
-        work = run(arguments.master, arguments.command, user=arguments.user, credential=credential, tls=tls)
+        role = os.environ.get("MESOS_ROLE") or None
+        work = run(arguments.master, arguments.command, user=arguments.user, role=role, credential=credential, tls=tls)
         all_succeeded = asyncio.run(work)
     except (FrameworkError, ValueError, OSError) as error:
         sys.exit(f"example: {error}")

@@ -68,7 +68,8 @@ class Scheduler:
 
     Arguments:
     - `master` is host:port, zk://… or file://….
-    - `info` describes the framework. Set `info.id` to continue as an existing framework.
+    - `info` describes the framework. Set `info.id` to continue as an existing framework. If it has `roles`, the
+      capability MULTI_ROLE is added.
     - `credential` is sent by HTTP basic authentication. Its principal is used if `info` has no principal.
     - `tls` makes the connection use HTTPS. Pass an SSL context, or a `mesosctl.runtime.tls.Client` for more settings.
       If the master offers HTTPS, a credential without `tls` raises FrameworkError. With `verify=False`, the credential
@@ -102,7 +103,7 @@ class Scheduler:
         self._acknowledges_automatically = acknowledge
         self._guard = guard
 
-        self._session = Session(info, LoopClock(), self)
+        self._session = Session(_add_multi_role(info), LoopClock(), self)
         """Keeps the state that outlasts a connection, such as the framework's id, and watches the master's
         heartbeats.
         """
@@ -293,7 +294,7 @@ class Scheduler:
 
     async def update_framework(self, info: FrameworkInfo, suppressed_roles: Iterable[str] = ()) -> bool:
         """Replace the framework's info. Raises RefusedError if the new info changes a field that must stay the same."""
-        info = msgspec.structs.replace(info, id=self.framework_id)
+        info = msgspec.structs.replace(_add_multi_role(info), id=self.framework_id)
         update = Call.UpdateFramework(info, tuple(suppressed_roles))
         return await self.call(Call(type=_Type.UPDATE_FRAMEWORK, update_framework=update))
 
@@ -442,3 +443,11 @@ def _make_filters(refuse_seconds: float | None) -> Filters | None:
 
 def _describe_error(error: BaseException) -> str:
     return str(error) or type(error).__name__
+
+
+def _add_multi_role(info: FrameworkInfo) -> FrameworkInfo:
+    """Return `info` with the capability MULTI_ROLE if it has `roles`, because a master refuses it otherwise."""
+    multi_role = FrameworkInfo.Capability(FrameworkInfo.Capability.Type.MULTI_ROLE)
+    if not info.roles or multi_role in info.capabilities:
+        return info
+    return msgspec.structs.replace(info, capabilities=(*info.capabilities, multi_role))

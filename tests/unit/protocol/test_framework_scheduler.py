@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 from msgspec import convert
+from msgspec.structs import replace
 
 from mesosctl.runtime.framework import scheduler as client
 from mesosctl.runtime.framework import session
@@ -342,5 +343,18 @@ def test_with_our_master() -> None:
             assert await scheduler.teardown()
             assert [event async for event in scheduler] == []
         assert len(running.server.master.state.completed) == 1
+
+    with_master(scenario)
+
+
+@pytest.mark.parametrize("capabilities", [(), (FrameworkInfo.Capability(FrameworkInfo.Capability.Type.MULTI_ROLE),)])
+def test_a_framework_with_roles_need_not_state_the_capability(capabilities) -> None:
+    async def scenario(running: Running) -> None:
+        info = FrameworkInfo(user="root", name="mine", roles=("batch",), capabilities=capabilities)
+        async with Scheduler(running.url.removeprefix("http://"), info) as scheduler:
+            assert isinstance(await anext(scheduler), Event.Subscribed)
+            assert await scheduler.update_framework(replace(info, roles=("batch", "web")))
+            (framework,) = running.server.master.state.frameworks.values()
+            assert (framework.roles, len(framework.info.capabilities)) == (("batch", "web"), 1)
 
     with_master(scenario)
