@@ -66,6 +66,11 @@ def dialog(page: Page) -> Locator:
     return page.get_by_role("dialog")
 
 
+def notice(page: Page) -> Locator:
+    """What a dialog says about someone else's change."""
+    return dialog(page).get_by_role("status").filter(has_text="Someone else changed")
+
+
 def log(page: Page) -> Locator:
     return page.get_by_role("region", name="Log", exact=True)
 

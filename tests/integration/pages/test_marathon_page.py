@@ -2,6 +2,7 @@
 
 import json
 import re
+from typing import Any
 
 import pytest
 from playwright.sync_api import Locator, Page, Route, expect
@@ -19,12 +20,14 @@ from tests.integration.marathon_page import (
     dialog,
     log,
     marathon,
+    notice,
     page,
     post,
     problem,
     programs,
     show,
 )
+from tests.integration.pages.merges import MERGES
 from tests.integration.programs import Programs
 
 __all__ = ["marathon", "page", "programs"]  # fixtures
@@ -209,7 +212,7 @@ def test_the_form_changes_only_what_the_user_changes(page: Page, marathon: Marat
     marathon.change("PUT", "/v2/apps/exact", {"mem": 64, "env": env | {"THEIRS": "kept"}})  # by another user
     marathon.until_deployed()
     button(dialog(page), "Review the change").click()
-    expect(dialog(page).get_by_role("alert")).to_contain_text("Someone else changed")
+    expect(notice(page)).to_contain_text("does not conflict")
     button(dialog(page), "Deploy the change").click()
     expect(dialog(page)).to_have_count(0)
 
@@ -444,7 +447,7 @@ def test_an_edit_is_reviewed_and_versions_say_what_changed(page: Page, marathon:
     marathon.change("PUT", "/v2/apps/old", {"env": {"COLOUR": "green"}})  # by another user
     marathon.until_deployed()
     button(dialog(page), "Deploy the change").click()
-    expect(dialog(page).get_by_role("alert")).to_contain_text("Someone else changed")
+    expect(notice(page)).to_contain_text("You have both changed env.COLOUR.")
     expect(dialog(page).locator(".removed")).to_contain_text('"COLOUR": "green"')
     button(dialog(page), "Deploy the change").click()
     expect(dialog(page)).to_have_count(0)
@@ -459,6 +462,99 @@ def test_an_edit_is_reviewed_and_versions_say_what_changed(page: Page, marathon:
     assert removed
     assert added
     assert removed["x"] == added["x"], "lines stand below each other"
+
+
+def change_as_colleague(marathon: Marathon, id: str, **fields: Any) -> None:
+    marathon.change("PUT", f"/v2/apps{id}", fields)
+    marathon.until_deployed()
+
+
+def overtake_next_save(page: Page, marathon: Marathon, id: str, **fields: Any) -> None:
+    """Let a colleague's change arrive while the page's next change is on its way to Marathon."""
+
+    def hold(route: Route) -> None:
+        change_as_colleague(marathon, id, **fields)
+        route.continue_()
+
+    page.route(re.compile(rf"/v2/apps{id}\?.*stableSeconds"), hold, times=1)
+
+
+def test_changes_are_merged_and_each_conflict_is_listed(page: Page) -> None:
+    script = """async (cases) => {
+        const { merge } = await import("./page/marathon/merge.js");
+        return cases.map((versions) => merge(...versions));
+    }"""
+    results = page.evaluate(script, [[case.base, case.mine, case.theirs] for case in MERGES.values()])
+    expected = {name: {"merged": case.merged, "conflicts": list(case.conflicts)} for name, case in MERGES.items()}
+    assert dict(zip(MERGES, results, strict=True)) == expected
+
+
+def test_an_edit_keeps_what_others_change_until_it_arrives(page: Page, marathon: Marathon) -> None:
+    check = {"protocol": "HTTP", "path": "/", "portIndex": 0}
+    post(marathon, "/both", instances=0, env={"DEBUG": "1"}, healthChecks=[check], portDefinitions=[HOST_PORT])
+    marathon.until_deployed()
+    show(page, "/both")
+    button(page, "Edit").click()
+    change_as_colleague(marathon, "/both", env={}, healthChecks=[check | {"path": "/health"}])
+
+    button(dialog(page), "Add variable").click()
+    dialog(page).get_by_label("Name of variable 2").fill("NEW")
+    dialog(page).get_by_label("Value of variable 2").fill("yes")
+    at(page, "/healthChecks(0)/timeoutSeconds").get_by_role("textbox").fill("5")
+    at(page, "/healthChecks(0)/portIndex").get_by_role("textbox").fill("1")
+    button(dialog(page), "Review the change").click()
+    expect(dialog(page).get_by_role("alert")).to_contain_text("Please correct")
+    expect(notice(page)).to_contain_text("does not conflict")
+
+    at(page, "/healthChecks(0)/portIndex").get_by_role("textbox").fill("0")
+    at(page, "/cpus").get_by_role("textbox").fill("0.2")
+    button(dialog(page), "Review the change").click()
+    overtake_next_save(page, marathon, "/both", mem=48, cpus=0.3)
+    button(dialog(page), "Deploy the change").click()
+    expect(notice(page)).to_contain_text("You have both changed cpus.")
+    assert marathon.get("/v2/apps/both").json["app"]["cpus"] == 0.3
+
+    button(dialog(page), "Deploy the change").click()
+    expect(dialog(page)).to_have_count(0)
+    app = marathon.get("/v2/apps/both").json["app"]
+    assert (app["mem"], app["cpus"], app["env"]) == (48, 0.2, {"NEW": "yes"})
+    assert [(each["path"], each["timeoutSeconds"]) for each in app["healthChecks"]] == [("/health", 5)]
+
+
+def test_rolling_back_keeps_a_newer_change(page: Page, marathon: Marathon) -> None:
+    post(marathon, "/fixed", instances=0, env={"COLOUR": "red"})
+    marathon.until_deployed()
+    change_as_colleague(marathon, "/fixed", env={"COLOUR": "blue"})
+    show(page, "/fixed", "/configuration")
+    choose_oldest_version(page)
+    button(page, "Roll back to this version").click()
+    overtake_next_save(page, marathon, "/fixed", env={"COLOUR": "blue", "HOTFIX": "1"})
+    button(dialog(page), "Roll back").click()
+    expect(notice(page)).to_contain_text("does not conflict")
+    expect(dialog(page).locator(".removed, .added")).to_contain_text(['"COLOUR": "blue"', '"COLOUR": "red"'])
+
+    button(dialog(page), "Roll back").click()
+    expect(dialog(page)).to_have_count(0)
+    assert marathon.get("/v2/apps/fixed").json["app"]["env"] == {"COLOUR": "red", "HOTFIX": "1"}
+
+
+def test_scaling_asks_again_only_if_someone_else_has_scaled(page: Page, marathon: Marathon) -> None:
+    post(marathon, "/count", instances=0)
+    marathon.until_deployed()
+    show(page, "/count")
+    button(page, "Resume").click()
+    dialog(page).get_by_label("Instances").fill("2")
+    overtake_next_save(page, marathon, "/count", instances=1)
+    button(dialog(page), "Scale").click()
+    expect(notice(page)).to_contain_text("They have changed instances from 0 to 1.")
+    assert marathon.get("/v2/apps/count").json["app"]["instances"] == 1
+
+    dialog(page).get_by_label("Instances").fill("0")
+    overtake_next_save(page, marathon, "/count", labels={"by": "anna"})
+    button(dialog(page), "Scale").click()
+    expect(dialog(page)).to_have_count(0)
+    app = marathon.get("/v2/apps/count").json["app"]
+    assert (app["instances"], app["labels"]) == (0, {"by": "anna"})
 
 
 def test_an_older_version_keeps_the_present_number_of_instances(page: Page, marathon: Marathon) -> None:

@@ -2,7 +2,9 @@
 
 import { h, number } from "../ui.js";
 import { appPath, change, groupLink, linkTo, parent, podPath, read, WITH_ROLLBACK } from "./api.js";
+import { Basis } from "./basis.js";
 import { ask, show, STAY } from "./dialog.js";
+import { diffFromCurrent } from "./diff.js";
 import { definition } from "./definition.js";
 import { mark } from "./fields.js";
 import { createNumberInput, parseNumber } from "./inputs.js";
@@ -15,33 +17,49 @@ async function done(app, text, request) {
   await app.again();
 }
 
-const setInstances = (app, id, instances, force, text) => done(app, text, change("PUT", appPath(id), { body: { instances }, force }));
+const instancesOf = (spec) => spec.scaling?.instances ?? spec.instances;
 
-export const scale = (app, { id, instances }) => scaled(id, instances, {
-  toChange: (wanted) => ({ apps: [{ id, instances: wanted }], partial: true }),
-  act: (wanted, force) => setInstances(app, id, wanted, force, `Scaling ${id} to ${wanted}.`),
-});
-
-/** A pod can only be replaced as a whole. It is read again, so that a change since the dialog opened is not undone. */
-async function readScaledPod(id, instances) {
-  const pod = await read(podPath(id));
-  return { ...definition(pod), scaling: { ...pod.scaling, instances } };
-}
-
-export const scalePod = (app, { id, scaling }) => scaled(id, scaling.instances, {
-  toChange: async (wanted) => ({ pods: [await readScaledPod(id, wanted)] }),
-  act: async (wanted, force) => done(app, `Scaling ${id} to ${wanted}.`, change("PUT", podPath(id), { body: await readScaledPod(id, wanted), force })),
-});
-
-const scaled = (id, instances, steps) => askToScale({
-  title: `Scale ${id}`, label: "Instances", initial: instances, whole: true, findMistake: (value) => (value < 0 ? "must be at least 0" : null), ...steps,
-});
+const withInstances = (spec, instances) => ({ ...definition(spec), ...(spec.containers ? { scaling: { ...spec.scaling, instances } } : { instances }) });
 
 /**
- * Asks for a number, and calls `act(number, force)`. `findMistake(number)` says why a number is out of range.
- * `toChange(number)` gives the `Change` that Marathon checks first.
+ * Scales an app or a pod, and says `text`. Returns STAY instead if someone else has scaled it since the user last
+ * looked, or if `guard` has found a mistake. Their other changes are kept.
  */
-function askToScale({ title, label, initial, whole, findMistake, toChange, act }) {
+async function setInstances(app, basis, instances, { force, text, guard }) {
+  const seen = instancesOf(basis.spec);
+  const hasChanged = await basis.refresh();
+  const current = instancesOf(basis.spec);
+  if (current !== seen && current !== instances) {
+    basis.tell(`They have changed \`instances\` from ${number(seen)} to ${number(current)}. Confirm again to go from ${number(current)} to ${number(instances)}.`);
+    return STAY;
+  }
+
+  // A pod can only be replaced as a whole.
+  const body = basis.isPod ? withInstances(basis.spec, instances) : { id: basis.spec.id, instances };
+  if (guard && !(await guard.allows(basis.isPod ? { pods: [body] } : { apps: [body], partial: true }))) return STAY;
+  // The user has not agreed to replace the deployment of a newer change.
+  if (await basis.put(body, { force: force && !hasChanged })) return done(app, text);
+  return setInstances(app, basis, instances, { force: false, text, guard });
+}
+
+export function scale(app, spec, initial = instancesOf(spec)) {
+  const basis = new Basis(spec);
+  askToScale({
+    title: `Scale ${spec.id}`,
+    label: "Instances",
+    initial,
+    whole: true,
+    notice: basis.notice,
+    findMistake: (value) => (value < 0 ? "must be at least 0" : null),
+    act: (wanted, force, guard) => setInstances(app, basis, wanted, { force, guard, text: `Scaling ${spec.id} to ${wanted}.` }),
+  });
+}
+
+/**
+ * Asks for a number, and calls `act(number, force, guard)`, which must let the guard check its change.
+ * `findMistake(number)` says why a number is out of range.
+ */
+function askToScale({ title, label, initial, whole, notice, findMistake, act }) {
   const guard = createGuard();
   const input = createNumberInput({ id: "amount", value: initial, autofocus: true }, whole);
   const box = h("div", { class: "field" }, h("label", { for: "amount" }, label), input);
@@ -56,27 +74,28 @@ function askToScale({ title, label, initial, whole, findMistake, toChange, act }
     title,
     label: "Scale",
     size: "small",
-    body: [box, guard.view],
+    body: [notice, box, guard.view],
     ready: () => amount !== undefined,
-    async act(force) {
-      const wanted = amount;
-      return (await guard.allows(await toChange(wanted))) ? act(wanted, force) : STAY;
-    },
+    act: (force) => act(amount, force, guard),
   });
   input.select();
 }
 
-export function suspend(app, { id, instances }) {
+export function suspend(app, spec) {
+  const { id, instances } = spec;
+  const basis = new Basis(spec);
   ask({
     title: `Suspend ${id}?`,
     text: `Stops its ${instances === 1 ? "instance" : `${number(instances)} instances`}. Its configuration is kept, and it can be resumed.`,
     label: "Suspend",
-    act: (force) => setInstances(app, id, 0, force, `Suspending ${id}.`),
+    body: basis.notice,
+    act: (force) => setInstances(app, basis, 0, { force, text: `Suspending ${id}.` }),
   });
 }
 
 /** Offers the number of instances from before it was suspended. */
-export async function resume(app, { id }) {
+export async function resume(app, spec) {
+  const { id } = spec;
   let instances = 0;
   try {
     const { versions } = await read(`${appPath(id)}/versions`);
@@ -87,7 +106,7 @@ export async function resume(app, { id }) {
   } catch (error) {
     app.complain(error.message);
   }
-  scale(app, { id, instances: instances || 1 });
+  scale(app, spec, instances || 1);
 }
 
 export function restart(app, spec) {
@@ -155,32 +174,39 @@ export function killPod(app, id, instance) {
   });
 }
 
-const instancesOf = (spec) => spec.scaling?.instances ?? spec.instances;
+const imageOf = (spec) => spec.container?.docker?.image;
 
 /** Deploys an older version, `other`, of an app or a pod with the current number of instances. */
 export async function applyVersion(app, { id, kind, spec }, other, words) {
-  const wanted = { ...definition(other), ...(kind === "pod" ? { scaling: spec.scaling } : { instances: spec.instances }) };
-  // If Marathon would refuse it, the button says why.
-  const verdict = h("div", { class: "review" }, await judge({ [`${kind}s`]: [wanted] }).then(verdictView, () => null));
-  const then = instancesOf(other) === instancesOf(spec) ? "" : ` That version had ${number(instancesOf(other))}.`;
-  ask({
-    title: `Roll back to the version of ${words}?`,
-    text: `Restores the configuration of ${id} from that time. Its number of instances will stay at ${number(instancesOf(spec))}.${then}`,
-    body: verdict,
-    ready: () => isAccepted(verdict),
-    label: "Roll back",
-    async act(force) {
-      if (kind === "pod") {
-        const { scaling } = await read(podPath(id));
-        await change("PUT", podPath(id), { body: { ...definition(other), scaling }, query: WITH_ROLLBACK, force });
-      } else {
-        const { instances } = (await read(appPath(id))).app;
-        await change("PUT", appPath(id), { body: { ...definition(other), instances }, query: { partialUpdate: false, imageOf: other.version, ...WITH_ROLLBACK }, force });
-      }
-      app.say(`Rolling ${id} back to ${words}.`);
-      location.hash = linkTo({ id, kind });
-    },
-  });
+  const basis = new Basis(spec);
+  const review = h("div", { class: "review" });
+  let wanted = withInstances(other, instancesOf(spec));
+
+  async function showReview(differences = []) {
+    // If Marathon would refuse it, the button says why.
+    const verdict = await judge({ [`${kind}s`]: [wanted] }).then(verdictView, () => []);
+    const then = instancesOf(other) === instancesOf(wanted) ? "" : ` That version had ${number(instancesOf(other))}.`;
+    const text = `Restores the configuration of ${id} from that time. Its number of instances will stay at ${number(instancesOf(wanted))}.${then}`;
+    review.replaceChildren(h("p", {}, text), ...verdict, ...differences);
+  }
+
+  async function act(force) {
+    const merged = await basis.rebase(wanted);
+    if (merged) {
+      wanted = merged;
+      await showReview(diffFromCurrent(basis.spec, wanted));
+      return STAY;
+    }
+
+    // Someone else's newer image must not be replaced by the build that the older version ran.
+    const appQuery = { partialUpdate: false, ...(imageOf(wanted) === imageOf(other) && { imageOf: other.version }) };
+    if (!(await basis.put(wanted, { query: { ...(!basis.isPod && appQuery), ...WITH_ROLLBACK }, force }))) return act(false);
+    app.say(`Rolling ${id} back to ${words}.`);
+    location.hash = linkTo({ id, kind });
+  }
+
+  await showReview();
+  ask({ title: `Roll back to the version of ${words}?`, body: [basis.notice, review], ready: () => isAccepted(review), label: "Roll back", act });
 }
 
 export function createGroup(app, group) {
@@ -202,8 +228,10 @@ export function scaleGroup(app, id) {
     initial: 2,
     whole: false,
     findMistake: (factor) => (factor <= 0 ? "must be more than 0" : null),
-    toChange: (factor) => ({ groups: [{ id, scaleBy: factor }] }),
-    act: (factor, force) => done(app, `Scaling the apps of ${id} by ${factor}.`, change("PUT", `v2/groups${id}`, { body: { scaleBy: factor }, force })),
+    async act(factor, force, guard) {
+      if (!(await guard.allows({ groups: [{ id, scaleBy: factor }] }))) return STAY;
+      return done(app, `Scaling the apps of ${id} by ${factor}.`, change("PUT", `v2/groups${id}`, { body: { scaleBy: factor }, force }));
+    },
   });
 }
 

@@ -57,6 +57,7 @@ export function show({ title, body, label, act, kind = "primary", size = "", rea
         dialog.close();
         return;
       }
+      force = false;
     } catch (error) {
       force = error instanceof Refused && error.deployments.length > 0;
       if (force) complain(`Deployment ${error.deployments.join(", ")} is in progress. Wait for it to finish, or force this change to replace it.`);

@@ -55,3 +55,6 @@ export function diff(before, after) {
     return index && !near[index - 1] ? null : h("span", { class: "quiet" }, "  ⋯\n");
   }));
 }
+
+/** What a change does to the current definition, with a caption. */
+export const diffFromCurrent = (current, wanted) => [h("p", { class: "quiet" }, "From the current version (−) to yours (+)"), diff(current, wanted)];

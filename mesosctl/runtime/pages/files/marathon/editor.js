@@ -2,13 +2,14 @@
 // Nothing is sent before the user has seen Marathon's verdict.
 
 import { h, withCode } from "../ui.js";
-import { appPath, change, plain, podPath, read, Refused, to, WITH_ROLLBACK } from "./api.js";
+import { change, plain, Refused, to, WITH_ROLLBACK } from "./api.js";
+import { Basis } from "./basis.js";
 import { show, STAY } from "./dialog.js";
-import { diff } from "./diff.js";
+import { diffFromCurrent } from "./diff.js";
 import { listMistakes, place } from "./fields.js";
 import { Form } from "./form.js";
 import { definition as given } from "./definition.js";
-import { isEqual, merge } from "./merge.js";
+import { isEqual } from "./merge.js";
 import { isAccepted, judge, verdictView } from "./verdict.js";
 
 const TAB = "  ";
@@ -19,9 +20,7 @@ const APP = {
   title: "New application",
   link: "apps",
   list: "v2/apps",
-  path: appPath,
   query: { partialUpdate: false },
-  current: async (id) => (await read(appPath(id))).app,
   fresh: (group) => ({ id: began(group), cpus: 0.1, mem: 128, instances: 1 }),
   form: true,
 };
@@ -29,9 +28,7 @@ const POD = {
   title: "New pod",
   link: "pods",
   list: "v2/pods",
-  path: podPath,
   query: {},
-  current: (id) => read(podPath(id)),
   fresh: (group) => ({ id: began(group), containers: [{ name: "main", exec: { command: { shell: "" } }, resources: { cpus: 0.1, mem: 64 } }], scaling: { kind: "fixed", instances: 1 } }),
   form: false,
 };
@@ -72,7 +69,7 @@ function editor(app, kind, shown, group, draft = null) {
   /** The definition without the user's changes. */
   let base = shown ? given(shown) : kind.fresh(group);
   let definition = structuredClone(draft ?? base);
-  let version = shown?.version;
+  const basis = shown && new Basis(shown);
   let form = null;
   let asForm = kind.form;
   let details = [];
@@ -170,24 +167,21 @@ function editor(app, kind, shown, group, draft = null) {
     (reviewing ? changes : panel.querySelector("input:not(:disabled), textarea"))?.focus();
   }
 
-  /** Applies the user's changes to a version that somebody else has deployed meanwhile, so that theirs are not undone. */
-  function rebase(current) {
-    definition = structuredClone(merge(base, definition, given(current)));
-    base = given(current);
-    version = current.version;
-    turn(asForm);
-  }
-
-  /** Whether the user has seen the verdict, and the differences from the current version. Throws once if someone else has changed that. */
+  /** Whether the user has seen the verdict, and the differences from the current version. If not, shows them. */
   async function reviewed(id) {
-    const current = shown && (await kind.current(id));
-    const isOvertaken = Boolean(current) && current.version !== version;
-    if (reviewing && !isOvertaken) return true;
-    if (isOvertaken) rebase(current);
+    const merged = await basis?.rebase(definition);
+    if (merged) {
+      definition = merged;
+      base = given(basis.spec);
+      turn(asForm);
+      review(null);
+    }
+    if (reviewing) return true;
+
     const verdict = await judge({ [kind.link]: [{ ...definition, id }], createOnly: !shown });
-    review([...verdictView(verdict), ...(current ? [h("p", { class: "quiet" }, "From the current version (−) to yours (+)"), diff(current, definition)] : [])]);
-    if (!isOvertaken) return false;
-    throw new Error(`Someone else changed ${id} at ${new Date(version).toLocaleString()}. Their change is kept, except where the differences below overwrite it.`);
+    review([...verdictView(verdict), ...(shown ? diffFromCurrent(base, definition) : [])]);
+    if (merged) basis.notice.scrollIntoView({ block: "nearest" });
+    return false;
   }
 
   async function save(force) {
@@ -198,8 +192,8 @@ function editor(app, kind, shown, group, draft = null) {
 
     const id = shown?.id ?? `/${String(definition.id).replace(/^\/+|\/+$/g, "")}`;
     if (!(await reviewed(id))) return STAY;
-    if (shown) await change("PUT", kind.path(id), { body: definition, query: { ...kind.query, ...WITH_ROLLBACK }, force });
-    else await change("POST", kind.list, { body: definition, force });
+    if (!shown) await change("POST", kind.list, { body: definition, force });
+    else if (!(await basis.put(definition, { query: { ...kind.query, ...WITH_ROLLBACK }, force }))) return save(false);
     app.say(shown ? `Deploying the new version of ${id}.` : `Deploying ${id}.`);
     if (shown) await app.again();
     else location.hash = to(kind.link, id);
@@ -215,7 +209,7 @@ function editor(app, kind, shown, group, draft = null) {
     title: shown ? `Edit ${shown.id}` : kind.title,
     label: () => (reviewing ? labels.deploy : labels.review),
     size: "large",
-    body: [fields, changes],
+    body: [basis?.notice, fields, changes],
     extra: back,
     act: save,
     wrong,

@@ -2,7 +2,7 @@
 
 import { h, megabytes, number } from "../ui.js";
 import { access, mainUrl, warnings } from "./access.js";
-import { destroy, destroyPod, restart, resume, scale, scalePod, suspend } from "./actions.js";
+import { destroy, destroyPod, restart, resume, scale, suspend } from "./actions.js";
 import { linkTo, read } from "./api.js";
 import { appInstances } from "./app.js";
 import { edit, editPod } from "./editor.js";
@@ -23,7 +23,7 @@ function tools(app, { id, kind, spec }) {
   if (!mayChange(id)) return null;
   const isPod = kind === "pod";
   return h("div", { class: "tools" },
-    button("Scale", "scale", () => (isPod ? scalePod : scale)(app, spec)),
+    button("Scale", "scale", () => scale(app, spec)),
     button("Edit", "edit", () => (isPod ? editPod : edit)(app, spec)),
     isPod ? null : [
       button("Restart", "restart", () => restart(app, spec), { disabled: !spec.instances }),
