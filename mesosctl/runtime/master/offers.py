@@ -132,6 +132,9 @@ class Offers:
     def _tick(self) -> None:
         """Schedule the next periodic allocation, rescind the overdue offers, and allocate all agents."""
         self.start()
+        if not self._state.recovered:
+            # Every agent of the previous leader is either back or known to be lost.
+            self._state.allocator.stop_awaiting_agents()
 
         overdue = self.held.find_overdue()
         for framework_id in dict.fromkeys(offer.framework_id for offer in overdue):

@@ -69,6 +69,28 @@ def test_limits_are_shown_and_taken_away(cluster: Cluster) -> None:
     assert as_json(quotas.status()) == {}
 
 
+@pytest.mark.parametrize("fate", ["returns", "is given up"])
+def test_after_a_failover_only_a_limited_role_waits_for_a_missing_agent(cluster: Cluster, fate: str) -> None:
+    cluster.register("a2", port=5052)
+    returned_id, missing_id = cluster.master.state.agents
+    cluster.master.commit(cluster.master.quotas.update((config("batch", limits={"cpus": 1}),), force=False))
+
+    successor = Cluster(cluster.registry, agent_reregister_timeout=30.0)
+    successor.register(agent_id=returned_id)
+    successor.subscribe("batch", None, roles=["batch"])
+    successor.subscribe("services", "services")
+    successor.clock.advance(1)
+    offer_ids = [{"value": successor.offer("services")}]
+    successor.call("services", "DECLINE", "services", offer_ids=offer_ids, filters={"refuse_seconds": 1000})
+    successor.pass_with_pongs(10, "a1")
+    assert not successor.take("batch", "OFFERS")
+
+    if fate == "returns":
+        successor.register("a2", missing_id, port=5052)
+    successor.pass_with_pongs(2 if fate == "returns" else 25, "a1")
+    assert successor.take("batch", "OFFERS")
+
+
 def test_new_quota_rescinds_offers(cluster: Cluster) -> None:
     cluster.master.commit(cluster.master.quotas.update((config("*", limits={"cpus": 1}),), force=False))
     cluster.clock.advance(0)

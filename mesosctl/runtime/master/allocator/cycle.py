@@ -51,6 +51,7 @@ class Cycle:
     give: Callable[[Turn, AgentAccount, Resources], None]
     only_to: str | None = None
     """The id of the only framework to serve, or None to serve all."""
+    skips_limited_roles: bool = False
 
     def __post_init__(self) -> None:
         self._minimum = [Quantities.from_floats(amounts) for amounts in self.options.min_allocatable]
@@ -102,6 +103,8 @@ class Cycle:
         """
         framework = self.frameworks[framework_id]
         if self.only_to not in (None, framework_id) or self.now < framework.passed_over_until:
+            return None
+        if self.skips_limited_roles and self.quota.compute_room_under_limits(role) is not None:
             return None
         # An earlier cycle may have found that the framework's filters cover everything that this agent has free.
         if framework.has_cached_refusal(role, agent, self.now):

@@ -362,15 +362,20 @@ class Allocator:
     ) -> None:
         """Load the quotas and weights that earlier masters stored. This is the first call after an election.
 
-        If there are quotas, allocation is paused, because quota cannot be enforced while many agents' resources are
-        unknown. The pause ends when enough of the `expected_agents` are back, or after a timeout (see
-        `AllocatorOptions`).
+        Quota cannot be enforced while many agents' resources are unknown. So if there are guarantees, all allocation is
+        paused. If there are only limits, just the limited roles wait, and Marathon can replace what a lost host ran.
+        The pause ends when enough of the `expected_agents` are back, after a timeout (see `AllocatorOptions`), or with
+        `stop_awaiting_agents`.
         """
         for quota in quotas:
             self.update_quota(quota)
             self._paused_until = self._clock.monotonic() + self._options.recovery_timeout
         self._awaited_agents = expected_agents * self._options.agent_recovery_factor
         self.update_weights(weights)
+
+    def stop_awaiting_agents(self) -> None:
+        """End the pause after an election."""
+        self._paused_until = 0.0
 
     # The cycle.
 
@@ -380,11 +385,8 @@ class Allocator:
         Return at most one Allocation for each framework, role and agent. Unknown agents are ignored. The master calls
         this at least every `allocation_interval`. If `only_to` is the id of a framework, no other is served.
         """
-        # After a failover with quota, wait for the agents to come back (see `restore_after_election`).
-        if self._clock.monotonic() < self._paused_until:
-            if len(self._agents) < self._awaited_agents:
-                return []
-            self._paused_until = 0.0
+        if len(self._agents) >= self._awaited_agents:
+            self.stop_awaiting_agents()
 
         ids = self._agents if agent_ids is None else dict.fromkeys(agent_ids)
         agents = [agent for agent_id in ids if (agent := self._agents.get(agent_id)) and self._is_offerable(agent)]
@@ -420,6 +422,12 @@ class Allocator:
     def _run_cycle(
         self, agents: list[AgentAccount], give: Callable[[Turn, AgentAccount, Resources], None], only_to: str | None
     ) -> None:
+        # After a failover with quota, wait for the agents to come back (see `restore_after_election`).
+        is_recovering = self._clock.monotonic() < self._paused_until
+        has_guarantees = any(self._quota.guarantees.values())
+        if is_recovering and has_guarantees:
+            return
+
         cycle = Cycle(
             options=self._options,
             now=self._clock.monotonic(),
@@ -428,9 +436,10 @@ class Allocator:
             quota=self._quota,
             give=give,
             only_to=only_to,
+            skips_limited_roles=is_recovering,
         )
 
-        if any(self._quota.guarantees.values()):
+        if has_guarantees:
             self._random.shuffle(agents)
             for agent in agents:
                 cycle.meet_guarantees(agent)

@@ -36,7 +36,7 @@ class AllocatorOptions(msgspec.Struct, frozen=True):
     agent_recovery_factor: float = 0.8
     """The share of the known agents that must be back before allocation resumes after a failover.
 
-    Allocation is paused only if there is quota, and at most for `recovery_timeout`.
+    Allocation is paused only for the sake of quota, and at most for `recovery_timeout`.
     """
     domain: DomainInfo | None = None
     """The master's region and zone. Agents in other regions are offered only to REGION_AWARE frameworks."""
