@@ -21,7 +21,6 @@ from mesosctl.model import LISTED_ROLES, DeclaredCluster, Host, Secret
 from mesosctl.model.known_hosts import format_known_hosts_name
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
-from mesosctl.settings.references import resolve_path
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.transport.configuration.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, get_ssh_destination
 from mesosctl.transport.trust.host_keys import TrustedKeys
@@ -88,12 +87,12 @@ class AnsibleInventory:
         if key := ssh.key or (operator_key if operator_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
         if ssh.password:
-            host_variables["ansible_password"] = _build_secret_lookup(self._cluster, ssh.password)
+            host_variables["ansible_password"] = _build_secret_lookup(ssh.password)
 
         if ssh.sudo or endpoint.user != "root":
             host_variables["ansible_become"] = True
         if ssh.sudo_password:
-            host_variables["ansible_become_password"] = _build_secret_lookup(self._cluster, ssh.sudo_password)
+            host_variables["ansible_become_password"] = _build_secret_lookup(ssh.sudo_password)
         return host_variables
 
     def ssh_command(self, host: Host, *arguments: str) -> list[str]:
@@ -213,7 +212,7 @@ def _find_default_keys() -> list[Path]:
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 
 
-def _build_secret_lookup(cluster: DeclaredCluster, secret: Secret) -> str:
+def _build_secret_lookup(secret: Secret) -> str:
     """Return an Ansible lookup expression that reads a secret from an environment variable or a file.
 
     The inventory refers to the secret as `env:NAME` or `file:PATH`. Raises MesosctlError if the inventory contains the
@@ -222,9 +221,8 @@ def _build_secret_lookup(cluster: DeclaredCluster, secret: Secret) -> str:
     scheme, _, rest = secret.reference.partition(":")
     if scheme == "env":
         return f"{{{{ lookup('ansible.builtin.env', {rest!r}) }}}}"
-    if scheme == "file":
-        path = resolve_path(rest, cluster.path.absolute().parent)
-        return f"{{{{ lookup('ansible.builtin.file', {str(path)!r}) }}}}"
+    if secret.file:
+        return f"{{{{ lookup('ansible.builtin.file', {str(secret.file)!r}) }}}}"
 
     raise MesosctlError(
         "the inventory contains a password in plain text, which everyone who lists Ansible's inventory would see",

@@ -32,6 +32,7 @@ from mesosctl.ansible.gate import ACCEPT, Gate
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.ansible.transport import AnsibleTransport
 from mesosctl.errors import InventoryError
+from mesosctl.inventory.extends import read_with_shared_files
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
@@ -166,7 +167,7 @@ class Playbook:
             document = variables.build_document(self._settings, self.groups, self._hostvars, self._login_options)
             declaration = json.dumps([str(self._inventory_folder), document]).encode()
         elif self._inventory.is_file():
-            declaration = os.fsencode(self._inventory.absolute()) + self._inventory.read_bytes()
+            declaration = os.fsencode(self._inventory.absolute()) + b"".join(read_with_shared_files(self._inventory))
         else:
             # The file is missing. `load_cluster` will report that.
             declaration = os.fsencode(self._inventory)

@@ -27,6 +27,7 @@ from mesosctl.ansible.logins import Login
 from mesosctl.errors import InventoryError
 from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
+from mesosctl.inventory.spec import EXTENDS
 from mesosctl.model import EMPTY_MAPPING, LISTED_ROLES, DeclaredCluster
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InventoryProblem
@@ -208,6 +209,9 @@ def build_document(
     """
     if not isinstance(settings, Mapping):
         raise InventoryError("this is not a mapping", where=SETTINGS, fix=f"{SETTINGS}: {{proxy: …, zookeeper: …}}")
+    if EXTENDS in settings:
+        fix = "share the settings through group_vars, or set mesosctl_inventory to an inventory that has `extends`"
+        raise InventoryError("only an inventory file can extend another", where=f"{SETTINGS}.{EXTENDS}", fix=fix)
     for key, value in settings.items():
         # An inventory would read `ingress: [HOST]` as the list `ingresses`.
         is_list_in_place_of_section = key in spec_lists.ALSO_SECTIONS and spec_lists.is_host_list(value)

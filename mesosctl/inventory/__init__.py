@@ -5,6 +5,7 @@ The keys themselves are declared on the fields of `mesosctl.model` and `mesosctl
 order:
 
 - `load.py` is the entry point. It parses the file, and reads its values with the top-level section from `spec.py`.
+- `extends.py` merges the file's YAML with that of the shared files that it extends.
 - `assemble.py` builds the cluster from them, with the hosts (`lists.py`, `host_settings.py`) and the defaults
   (`defaults.py`).
 - `checks/` reports the problems that involve several keys, such as two services on one port.

@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from mesosctl.inventory.source import LINE_BREAK
+from mesosctl.inventory.spec import EXTENDS
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.settings import nodes
 from mesosctl.settings.reader import KeyPath
@@ -39,26 +40,15 @@ class _Splice(NamedTuple):
     text: str
 
 
-class Document:
-    """A YAML document whose top level is a mapping.
+class Values:
+    """The values of a YAML mapping. A `path` is the sequence of keys that leads to a value."""
 
-    It is immutable. Every edit returns a new document, or raises UnsafeEdit. A `path` is the sequence of keys that
-    leads to a value.
-    """
-
-    def __init__(self, data: bytes) -> None:
-        self.data = data
-        self._text = decode_text(data)
-        self._line_starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
-        self._newline = "\r\n" if "\r\n" in self._text else "\n"
-        root = parse_yaml(self._text, _raise_unsafe_edit)
-        if not isinstance(root, nodes.Mapping):
-            raise UnsafeEdit
-        self._root = root
+    def __init__(self, root: nodes.Mapping) -> None:
+        self.root = root
 
     def node(self, path: KeyPath) -> nodes.Node | None:
         """Return the node of the value at a path, or None if there is no such key."""
-        node: nodes.Node = self._root
+        node: nodes.Node = self.root
         for key in path:
             if not isinstance(node, nodes.Mapping) or key not in node.entries:
                 return None
@@ -73,6 +63,23 @@ class Document:
     def items(self, path: KeyPath) -> list[str]:
         """Return the items of the list at a path. The list may also be written as one string, with commas or spaces."""
         return _split_items(self.value(path))
+
+
+class Document(Values):
+    """A YAML document whose top level is a mapping.
+
+    It is immutable. Every edit returns a new document, or raises UnsafeEdit.
+    """
+
+    def __init__(self, data: bytes) -> None:
+        self.data = data
+        self._text = decode_text(data)
+        self._line_starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
+        self._newline = "\r\n" if "\r\n" in self._text else "\n"
+        root = parse_yaml(self._text, _raise_unsafe_edit)
+        if not isinstance(root, nodes.Mapping):
+            raise UnsafeEdit
+        super().__init__(root)
 
     def line_numbers(self, path: KeyPath) -> range:
         """Return the lines of a key and its value, counted from 1. Comments above the key are not included."""
@@ -134,6 +141,25 @@ class Document:
         text = "".join(f"{' ' * (mapping.mark.column - 1)}{line.rstrip()}{self._newline}" for line in lines)
         return self._apply_splices([_Splice(start, start, self._line_end_before(start) + text)], {path: value})
 
+    def with_line(self, path: KeyPath, text: str) -> Document:
+        """Return the document with a line for a key, and with those of its sections that are missing."""
+        depth = next((depth for depth in range(1, len(path)) if not self.node(path[:depth])), len(path))
+        key, inner_keys = path[:depth], path[depth:]
+        value = Document(f"value: {text}".encode()).value(("value",))
+        if self.node(key):
+            return self.with_value(key, value, written=text)
+
+        for name in reversed(inner_keys):
+            value = {name: value}
+        if self.is_in_braces(key):
+            uncommented = text.partition("  #")[0]
+            written = "".join(f"{{{name}: " for name in inner_keys) + uncommented + "}" * len(inner_keys)
+            return self.with_key(key, value, written)
+
+        written = "".join(f"\n{'  ' * level}{name}:" for level, name in enumerate(inner_keys, start=1))
+        line = self.line_numbers(key[:-1]).stop if key[:-1] else self.end_line
+        return self.with_key(key, value, f"{written} {text}" if written else text, line=line)
+
     @property
     def end_line(self) -> int:
         """The line number just past the end of the document. Pass it to `with_key` to append a key."""
@@ -142,10 +168,16 @@ class Document:
     def without_key(self, path: KeyPath) -> Document:
         """Return the document without a key and its value."""
         start, end = self._locate_entry(path)
-        if not self.is_in_braces(path):
-            return self._apply_splices([_Splice(start, end, "")], {path: _REMOVED})
-
         is_only_key = len(self.value(path[:-1])) == 1
+        if not self.is_in_braces(path):
+            if not (is_only_key and path[:-1] and self.value((EXTENDS,))):
+                return self._apply_splices([_Splice(start, end, "")], {path: _REMOVED})
+
+            # A section without keys would be `null`, and so replace the section of the shared file.
+            after_colon = self._text.index(":", self._offset(self._find_key_node(path[:-1]).end)) + 1
+            splices = [_Splice(start, end, ""), _Splice(after_colon, after_colon, " {}")]
+            return self._apply_splices(splices, {path[:-1]: {}})
+
         changes = {path[:-1]: {}} if is_only_key else {path: _REMOVED}
         # An entry in braces is removed like an item of a list, together with its comma.
         return self._apply_splices([self._splice_item(start, end, [], is_string_list=False)], changes)

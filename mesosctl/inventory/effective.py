@@ -11,6 +11,7 @@ import json
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import InventoryError
@@ -23,6 +24,7 @@ from mesosctl.settings.formats import FileContent
 from mesosctl.settings.hidden_values import HIDDEN, hide_secrets
 from mesosctl.settings.kinds import MapOf
 from mesosctl.settings.mask import Mask
+from mesosctl.settings.nodes import Mark
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import LITERAL
 from mesosctl.settings.section import Section
@@ -52,7 +54,9 @@ class EffectiveSetting:
     """The value as JSON. A secret is represented by its reference, such as `env:NAME`."""
     origin: Origin
     line: int | None = None
-    """The line of the inventory that sets the key, if any."""
+    """The line that sets the key, if any."""
+    shared_file: Path | None = None
+    """The file that has the line, unless that is the inventory itself."""
     note: str = ""
     digest: str = ""
     """A keyed hash of the real value, if `value` hides some of it and the `Listing` has a key."""
@@ -61,21 +65,21 @@ class EffectiveSetting:
     def text(self) -> str:
         return format_flow(self.value)
 
-    @property
-    def described_origin(self) -> str:
-        origin = f"line {self.line}" if self.line else self.origin.replace("left-out", "left out")
+    def describe_origin(self, inventory: Path) -> str:
+        origin = f"{self.shared_file or inventory}:{self.line}" if self.line else self.origin.replace("-out", " out")
         return f"{origin}: {self.note}" if self.note else origin
 
-    def as_dict(self) -> dict[str, Any]:
-        return {"key": self.key, "value": self.value, "origin": str(self.origin), "line": self.line, "note": self.note}
+    def as_dict(self, inventory: Path) -> dict[str, Any]:
+        place = {"file": str(self.shared_file or inventory) if self.line else None, "line": self.line}
+        return {"key": self.key, "value": self.value, "origin": str(self.origin), **place, "note": self.note}
 
 
-def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
+def list_effective_settings(cluster: DeclaredCluster, positions: Mapping[KeyPath, Mark]) -> list[EffectiveSetting]:
     """Return the cluster's settings in the order of the inventory's documentation, followed by each host's settings.
 
-    `lines` has the line number of each key that the inventory sets, by the key's path, such as `("mesos", "quorum")`.
+    `positions` has the position of each key that the inventory sets, by the key's path, such as `("mesos", "quorum")`.
     """
-    listing = Listing(cluster, lines)
+    listing = Listing(cluster, positions)
     return [
         *listing.list_cluster_settings(),
         *(item for host in cluster.hosts for item in listing.list_host_settings(host)),
@@ -90,10 +94,10 @@ def summarize_file(text: str) -> str:
 class Listing:
     """Turns the values of one cluster into `EffectiveSetting`s."""
 
-    def __init__(self, cluster: DeclaredCluster, lines: Mapping[KeyPath, int], digest_key: str = "") -> None:
+    def __init__(self, cluster: DeclaredCluster, positions: Mapping[KeyPath, Mark], digest_key: str = "") -> None:
         marathon = dataclasses.replace(cluster.marathon, flags=gpus.complete_flags(cluster))
         self._cluster = dataclasses.replace(cluster, marathon=marathon)
-        self._lines = lines
+        self._positions = positions
         self._digest_key = digest_key
         self._mask = Mask(cluster)
 
@@ -126,36 +130,36 @@ class Listing:
                     (*path, name), item, None, kind.value if isinstance(kind, MapOf) else None
                 )
         elif isinstance(kind, FileContent) and value:
-            yield self._make_setting(path, summarize_file(value), line=self._lines.get(path))
+            yield self._make_setting(path, summarize_file(value), mark=self._positions.get(path))
         else:
-            yield self._make_setting(path, value, is_built_in=value == default, line=self._lines.get(path))
+            yield self._make_setting(path, value, is_built_in=value == default, mark=self._positions.get(path))
 
     def list_host_settings(self, host: Host) -> Iterator[EffectiveSetting]:
         """Yield a host's address, roles, ZooKeeper id and SSH settings, and then its own agent settings."""
         path = ("hosts", host.name)
-        line = self._lines.get(path)
-        yield self._make_setting((*path, "address"), host.address, line=self._lines.get((*path, "address"), line))
-        yield self._make_setting((*path, "roles"), sorted(host.roles), line=self._lines.get((*path, "roles"), line))
+        mark = self._positions.get(path)
+        yield self._make_setting((*path, "address"), host.address, mark=self._positions.get((*path, "address"), mark))
+        yield self._make_setting((*path, "roles"), sorted(host.roles), mark=self._positions.get((*path, "roles"), mark))
         if host.zookeeper_id:
             id_path = (*path, "zookeeper_id")
-            yield self._make_setting(id_path, host.zookeeper_id, line=self._lines.get(id_path))
+            yield self._make_setting(id_path, host.zookeeper_id, mark=self._positions.get(id_path))
 
         for name, key in SSH.keys.items():
             value, ssh_path = getattr(host.ssh, name), (*path, "ssh", name)
-            line = self._lines.get(ssh_path) or self._lines.get(("ssh", name))
-            if line or name in ("user", "port", "sudo"):
-                yield self._make_setting(ssh_path, value, is_built_in=value == key.default, line=line)
+            mark = self._positions.get(ssh_path) or self._positions.get(("ssh", name))
+            if mark or name in ("user", "port", "sudo"):
+                yield self._make_setting(ssh_path, value, is_built_in=value == key.default, mark=mark)
 
         for (name, *inner_keys), key_path in host.origins.items():
             value = getattr(host, name)[inner_keys[0]] if inner_keys else getattr(host, name)
-            setting = self._make_setting((*path, name, *inner_keys), value, line=self._lines.get(key_path))
+            setting = self._make_setting((*path, name, *inner_keys), value, mark=self._positions.get(key_path))
             if key_path[0] == host_settings.KEY:
                 entry_path = ".".join(key_path[:2])  # such as `host_settings.large`
                 setting = dataclasses.replace(setting, note=entry_path)
             yield setting
 
     def _make_setting(
-        self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False
+        self, path: KeyPath, value: Any, *, mark: Mark | None, is_built_in: bool = False
     ) -> EffectiveSetting:
         """Return the setting at `path` with its origin. Whatever may be a secret is hidden."""
         # `cluster.origins` records which keys got a default, and which defaults were left out.
@@ -164,8 +168,8 @@ class Listing:
         make = partial(EffectiveSetting, key=key, value=shown_value, digest=self._make_digest(key, value, shown_value))
 
         left_out = [default for default in origins.left_out if default.key == key]
-        if line:
-            return make(origin=Origin.INVENTORY, line=line)
+        if mark:
+            return make(origin=Origin.INVENTORY, line=mark.line, shared_file=mark.file)
         if key in origins.defaulted:
             # A default may apply to the cluster as a whole, and yet be left out on hosts that cannot support it.
             hosts = [host for default in left_out for host in default.hosts]

@@ -1,11 +1,11 @@
 """Reads an inventory file into a `DeclaredCluster`, or reports all of the file's problems at once.
 
-There are four steps: parse the YAML, check each value by itself, assemble the cluster, and check the values against
-each other. `load_inventory` returns the cluster or raises an error. `read` and `read_bytes` raise nothing. They return
-a `Loaded`, which has the cluster, the errors and the warnings.
+There are four steps: parse the YAML and merge it with the shared files, check each value by itself, assemble the
+cluster, and check the values against each other. `load_inventory` returns the cluster or raises an error. `read` and
+`read_bytes` raise nothing. They return a `Loaded`, which has the cluster, the errors and the warnings.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import field, replace
 from pathlib import Path
 
@@ -14,18 +14,19 @@ from mesosctl.inventory import other_formats
 from mesosctl.inventory.assemble import assemble_cluster
 from mesosctl.inventory.checks import check_cluster
 from mesosctl.inventory.docker_settings import check_docker_settings
+from mesosctl.inventory.extends import SharedFiles, merge_settings
 from mesosctl.inventory.omissions import warn_of_omissions
-from mesosctl.inventory.source import Source
+from mesosctl.inventory.source import Source, place_problems, read_file
 from mesosctl.inventory.spec import INVENTORY, find_key_path, find_ssh_key
-from mesosctl.inventory.spec_lists import normalize_list_keys
 from mesosctl.model import EMPTY_MAPPING, DeclaredCluster, learned
 from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
+from mesosctl.settings.kinds import Wrong
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, RawProblem, SettingsReader
-from mesosctl.settings.yaml_parser import MAX_SIZE, parse_yaml
+from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import find_invisible_characters, normalize_invisible_characters
+from mesosctl.support.text import find_invisible_characters
 
 MAX_INVISIBLE_REPORTS = 10
 """How many lines with invisible characters are reported. A pasted inventory may have them in every line."""
@@ -39,9 +40,11 @@ class Loaded:
     problems: tuple[InventoryProblem, ...]
     """Errors and warnings, in the file's order."""
     files: tuple[Path, ...] = ()
-    """The files that the inventory refers to: secrets, keys and certificates. They need not exist."""
-    lines: Mapping[KeyPath, int] = field(default_factory=dict, hash=False)
-    """The line of each key that the inventory sets."""
+    """The files that the inventory refers to: shared files, secrets, keys and certificates. They need not exist."""
+    positions: Mapping[KeyPath, nodes.Mark] = field(default_factory=dict, hash=False)
+    """The position of each key that the inventory sets."""
+    shared: Mapping[Path, Collection[Path]] = field(default_factory=dict, hash=False)
+    """The files that the inventory extends, the nearest first, each with those of `files` that it refers to."""
 
     @property
     def errors(self) -> tuple[InventoryProblem, ...]:
@@ -96,13 +99,10 @@ def read(
     applied are errors instead of warnings, and settings that were probably forgotten get a warning.
     """
     try:
-        with path.open("rb") as file:
-            data = file.read(MAX_SIZE + 1)
-    except (OSError, ValueError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "not a path"
-        return _make_unreadable_result(path, f"the inventory cannot be read: {reason}")
-    if len(data) > MAX_SIZE:
-        return _make_unreadable_result(path, f"the inventory is larger than {MAX_SIZE // 1024 // 1024} MiB")
+        data = read_file(path)
+    except Wrong as wrong:
+        message = f"the inventory {wrong.message}"
+        return Loaded(None, (InventoryProblem(severity=Severity.ERROR, file=path, line=0, column=0, message=message),))
 
     return read_bytes(
         data,
@@ -127,11 +127,13 @@ def read_bytes(
     is_strict: bool = False,
     state_dir: Path | None = None,
     hosts_without_role: Mapping[str, str] = EMPTY_MAPPING,
+    normalizes: bool = False,
 ) -> Loaded:
     """Like `read`, but for `data`, which is the present or future content of the file `path`.
 
     `hosts_without_role` has the addresses of additional hosts that have no role, by host name. An inventory file cannot
-    declare such hosts, but Ansible's variables can.
+    declare such hosts, but Ansible's variables can. With `normalizes`, the files are read without their invisible
+    characters.
     """
     reader = SettingsReader(
         path.absolute().parent,
@@ -143,23 +145,20 @@ def read_bytes(
         elsewhere=find_key_path,
         find_nested_key=find_ssh_key,
     )
-    source = Source(path, data, reader)
-    cluster = (
-        _parse_cluster(source.text, path, reader, hosts_without_role, state_dir) if source.text is not None else None
-    )
+    source = Source(path, data, reader, normalizes=normalizes)
+    shared = SharedFiles(path, reader, normalizes=normalizes)
+    root = _parse_settings(source.text, path, reader, shared) if source.text is not None else None
+    cluster = _build_cluster(root, path, reader, hosts_without_role, state_dir) if root else None
+    sources = [source, *shared.sources]
     if cluster and is_strict:
         warn_of_omissions(cluster, reader)
 
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text a second time without
     # them.
     found_problems = list(reader.findings)
-    if source.text and (invisible := list(find_invisible_characters(source.lines))[:MAX_INVISIBLE_REPORTS]):
-        invisible_reports = [
-            (nodes.Mark(character.line, character.column), f"{character.description}; {character.fix}")
-            for character in invisible
-        ]
+    if not normalizes and (invisible_reports := _report_invisible_characters(sources)):
         without_invisible = read_bytes(
-            normalize_invisible_characters(source.text).encode(),
+            data,
             path,
             require_secrets=require_secrets,
             require_logins=require_logins,
@@ -167,6 +166,7 @@ def read_bytes(
             copies_secrets=copies_secrets,
             hosts_without_role=hosts_without_role,
             state_dir=state_dir,
+            normalizes=True,
         )
 
         errors = {finding.message for finding in found_problems if finding.severity is Severity.ERROR}
@@ -183,21 +183,28 @@ def read_bytes(
     if is_strict:
         found_problems = [replace(raw, severity=Severity.ERROR) if raw.is_refusal else raw for raw in found_problems]
     elif cluster and refusals:
-        cluster = replace(cluster, origins=replace(cluster.origins, refusals=source.place_problems(refusals)))
+        cluster = replace(cluster, origins=replace(cluster.origins, refusals=place_problems(sources, refusals)))
 
     # Add the file's path and the quoted line to each problem.
-    problems = source.place_problems(found_problems)
+    problems = place_problems(sources, found_problems)
     failed = any(problem.severity is Severity.ERROR for problem in problems)
-    return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.get_key_lines())
+    shared_files = {item.path: reader.files_by_shared_file.get(item.path, ()) for item in shared.sources}
+    return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.get_key_positions(), shared_files)
 
 
-def _parse_cluster(
-    text: str, path: Path, reader: SettingsReader, roleless_hosts: Mapping[str, str], state_dir: Path | None
-) -> DeclaredCluster | None:
-    """Parse, assemble and check an inventory, and report its problems to the reader.
+def _report_invisible_characters(sources: list[Source]) -> list[tuple[nodes.Mark, str]]:
+    """Return the position of the first invisible characters, and a message for each."""
+    reports = [
+        (nodes.Mark(character.line, character.column, source.file), f"{character.description}; {character.fix}")
+        for source in sources
+        if source.text
+        for character in find_invisible_characters(source.lines)
+    ]
+    return reports[:MAX_INVISIBLE_REPORTS]
 
-    Return None if the text is not a YAML mapping. Otherwise a cluster is returned even if there are errors.
-    """
+
+def _parse_settings(text: str, path: Path, reader: SettingsReader, shared: SharedFiles) -> nodes.Node | None:
+    """Return the YAML of an inventory, merged with its shared files. Return None after a fatal error."""
     root = parse_yaml(text, reader.report_invalid_yaml)
     if root is None:
         if not reader.findings:
@@ -214,7 +221,20 @@ def _parse_cluster(
         reader.findings = {mistake: None}
         return None
 
-    values = INVENTORY.read_values(normalize_list_keys(root), (), reader)
+    if not isinstance(root, nodes.Mapping):
+        return root
+    inherited = shared.read_settings(root)
+    return merge_settings(inherited, root) if inherited else None
+
+
+def _build_cluster(
+    root: nodes.Node, path: Path, reader: SettingsReader, roleless_hosts: Mapping[str, str], state_dir: Path | None
+) -> DeclaredCluster | None:
+    """Assemble and check an inventory, and report its problems to the reader.
+
+    Return None if `root` is not a mapping. Otherwise a cluster is returned even if there are errors.
+    """
+    values = INVENTORY.read_values(root, (), reader)
     if values is None:
         return None
     if roleless_hosts:
@@ -228,7 +248,3 @@ def _parse_cluster(
     check_docker_settings(cluster, reader)
     # Add what earlier commands have found out about the hosts, and have saved in the cluster's state folder.
     return learned.apply_learned(cluster, learned.read(ClusterState(cluster.state_dir)))
-
-
-def _make_unreadable_result(path: Path, message: str) -> Loaded:
-    return Loaded(None, (InventoryProblem(severity=Severity.ERROR, file=path, line=0, column=0, message=message),))

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from mesosctl.inventory import edit
 from mesosctl.inventory.defaults import DEFAULTS
+from mesosctl.inventory.spec import EXTENDS
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import Cluster, DeclaredCluster, old_defaults
 from mesosctl.model.origins import EDITION
@@ -39,6 +40,8 @@ def describe_edits_for_rollback(cluster: Cluster) -> Iterator[str]:
         values.insert(0, ("defaults", str(edition)))
 
     deleted += [key for key in _NEW_KEYS if key in origins.stated]
+    if EXTENDS in origins.stated:
+        yield f"mesosctl 0.12.0 does not know `{EXTENDS}`. Copy the shared settings into this inventory in its place"
     if deleted:
         yield f"To keep this inventory for mesosctl 0.12.0, delete these keys: {', '.join(deleted)}"
     if values:

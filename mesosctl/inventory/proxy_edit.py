@@ -7,8 +7,10 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from mesosctl.inventory.document import Document
+from mesosctl.errors import RefusedError
+from mesosctl.inventory.document import Document, UnsafeEdit, Values
 from mesosctl.inventory.edit import refusing_unsafe_edits
+from mesosctl.inventory.inherited import Inherited
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import ProxyUrl
 from mesosctl.model.proxy import PROXY
@@ -23,6 +25,7 @@ def with_proxy(path: Path, url: ProxyUrl) -> bytes:
     """Return the inventory with this URL as the proxy for every scheme. Credentials and other settings are kept."""
     with refusing_unsafe_edits(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
         document = Document(path.read_bytes())
+        document = _with_shared_addresses(path, document)
         if not document.node(_SECTION):
             return document.with_key(_SECTION, str(url), _format_value(str(url)), line=document.end_line).data
 
@@ -42,8 +45,10 @@ def with_credentials(path: Path, data: bytes, username: str, password_reference:
     """Return the inventory with this user name and reference to a password, and without credentials in its URLs."""
     by_hand = f"write `username: {username}` and `password: {password_reference}` below `proxy`"
     with refusing_unsafe_edits(path, by_hand):
-        document = Document(data)
+        document = _with_shared_addresses(path, Document(data), only_with_credentials=True)
         if not _is_mapping(document):
+            if _find_keys(Inherited(path, document), *PROXY.keys.keys() - {"http", "https", "username", "password"}):
+                raise UnsafeEdit  # a mapping would bring back the shared keys that the single address replaces
             url = _remove_credentials(document.value(_SECTION))
             section = {"http": url, "https": url, "username": username, "password": password_reference}
             return document.with_block(_SECTION, section, _format_value).data
@@ -55,19 +60,46 @@ def with_credentials(path: Path, data: bytes, username: str, password_reference:
         return _set_key(_set_key(document, "password", password_reference), "username", username).data
 
 
+def _with_shared_addresses(path: Path, document: Document, *, only_with_credentials: bool = False) -> Document:
+    """Return the document with its own line for each address of the proxy that it inherits, without credentials.
+
+    With `only_with_credentials`, the addresses that have none stay in the shared file.
+    """
+    inherited = Inherited(path, document)
+    if inherited.value(_SECTION) and not document.node(_SECTION):
+        document = document.with_key(_SECTION, {}, "{}", line=document.end_line)
+
+    merged = inherited.merge(document)
+    for key in _find_keys(merged, *_SCHEMES):
+        node, address = merged.node(key), merged.value(key)
+        if not (node and node.mark.file):
+            continue
+        if _extract_credentials(address) and not only_with_credentials:
+            raise RefusedError(
+                "the proxy's address in the shared file has credentials, which a new address would lose",
+                where=f"{node.mark.file}:{node.mark.line}",
+                fix="move them into `username` and `password` there, or change the address there",
+            )
+        if _extract_credentials(address) or not only_with_credentials:
+            document = document.with_line(key, format_flow(_remove_credentials(address)))
+    return document
+
+
 def with_exceptions(path: Path, entries: Sequence[str]) -> bytes:
     """Return the inventory with further entries in `no_proxy`, in whichever form the file has that key."""
     with refusing_unsafe_edits(path, f"add {', '.join(entries)} to `no_proxy`"):
         document = Document(path.read_bytes())
         nested_keys = [(*_SECTION, spelling) for spelling in ("no_proxy", *PROXY.keys["no_proxy"].synonyms)]
-        key = next(filter(document.node, nested_keys), ("no_proxy",))
-        if not isinstance(document.value(key), dict):
-            return _append_items(document, key, entries).data
+        inherited = Inherited(path, document)
+        merged = inherited.merge(document)
+        key = next(filter(merged.node, nested_keys), ("no_proxy",))
+        if not isinstance(merged.value(key), dict):
+            return _append_items(inherited.copy_into(document, key), key, entries).data
 
         for name, entry in filter(None, map(parse_no_proxy_entry, entries)):
             # A list of hosts replaces the default one.
-            defaults = LOCAL_HOSTS if name == "hosts" and not document.node((*key, name)) else ()
-            document = _append_items(document, (*key, name), [*defaults, entry])
+            defaults = LOCAL_HOSTS if name == "hosts" and not inherited.merge(document).node((*key, name)) else ()
+            document = _append_items(inherited.copy_into(document, (*key, name)), (*key, name), [*defaults, entry])
         return document.data
 
 
@@ -81,6 +113,8 @@ def _append_items(document: Document, key: KeyPath, added: Sequence[str]) -> Doc
 
     if document.node(key):
         document = document.without_key(key)
+    if not document.node(key[:-1]):
+        return document.with_line(key, format_flow(tuple(added)))
     line = document.end_line if len(key) == 1 else 0
     return document.with_key(key, list(added), format_flow(tuple(added)), line=line)
 
@@ -92,11 +126,16 @@ def without_proxy(path: Path) -> bytes:
     """
     with refusing_unsafe_edits(path, "delete `proxy` from it"):
         document = Document(path.read_bytes())
-        if not _find_keys(document, "no_proxy", "tools", "users"):
-            return document.without_key(_SECTION).data
+        inherited = Inherited(path, document)
+        if not _find_keys(inherited.merge(document), "no_proxy", "tools", "users"):
+            document = document.without_key(_SECTION) if document.node(_SECTION) else document
+            return (document.with_line(_SECTION, "null") if inherited.node(_SECTION) else document).data
 
-        for key in _find_keys(document, *_SCHEMES, "username", "password", "ca"):
+        names = (*_SCHEMES, "username", "password", "ca")
+        for key in _find_keys(document, *names):
             document = document.without_key(key)
+        for key in _find_keys(inherited.merge(document), *names):
+            document = document.with_line(key, "null")
         return document.data
 
 
@@ -104,14 +143,15 @@ def _is_mapping(document: Document) -> bool:
     return isinstance(document.value(_SECTION), dict)
 
 
-def _find_keys(document: Document, *names: str) -> list[KeyPath]:
+def _find_keys(document: Values, *names: str) -> list[KeyPath]:
     """Return the paths of those keys of the section that have a value, in whichever spelling the file uses."""
     paths = ((*_SECTION, spelling) for name in names for spelling in (name, *PROXY.keys[name].synonyms))
     return [path for path in paths if document.value(path)]
 
 
 def _set_key(document: Document, name: str, value: str) -> Document:
-    path = (*_SECTION, name)
+    paths = [(*_SECTION, spelling) for spelling in (name, *PROXY.keys[name].synonyms)]
+    path = next(filter(document.node, paths), paths[0])
     if document.value(path) == value:
         return document
     if document.node(path):

@@ -4,7 +4,7 @@ from typing import Any
 
 from mesosctl.inventory.defaults import DEFAULTS
 from mesosctl.inventory.spec import INVENTORY
-from mesosctl.inventory.spec_lists import ALSO_SECTIONS, KEYS, LISTS
+from mesosctl.inventory.spec_lists import ALSO_SECTIONS, LISTS
 
 
 def json_schema() -> dict[str, Any]:
@@ -29,12 +29,10 @@ def json_schema() -> dict[str, Any]:
         section["type"] = [*section["type"], "array", "string"]
         section["items"] = schema["properties"][LISTS[role]]["items"]
 
-    # An inventory has `hosts`, lists of hosts by role, or both.
-    has_role_lists = {"anyOf": [{"required": [word]} for key in KEYS for word in (key.name, *key.synonyms)]}
+    # No key is required, because the hosts may be in another file than the one that is being edited.
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "mesosctl inventory",
         **schema,
         "type": "object",
-        "anyOf": [{"required": ["hosts"]}, has_role_lists],
     }

@@ -7,13 +7,15 @@ may be a secret is masked first.
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from mesosctl.settings.kinds import Wrong
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import RawProblem, SettingsReader
-from mesosctl.support.text import NotUtf8Error, decode_text
+from mesosctl.settings.yaml_parser import MAX_SIZE
+from mesosctl.support.text import NotUtf8Error, decode_text, normalize_invisible_characters
 
 LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Matches the line ends of YAML 1.1."""
@@ -32,17 +34,33 @@ _MASK = "***"
 _MAX_REPORTED_CHARACTERS = 10
 
 
+def read_file(path: Path) -> bytes:
+    """Return the content of an inventory file. Raise Wrong with a message that continues the file's name."""
+    try:
+        with path.open("rb") as file:
+            data = file.read(MAX_SIZE + 1)
+    except (OSError, ValueError) as error:
+        raise Wrong(f"cannot be read: {error.strerror if isinstance(error, OSError) else 'not a path'}") from None
+    if len(data) > MAX_SIZE:
+        raise Wrong(f"is larger than {MAX_SIZE // 1024 // 1024} MiB")
+    return data
+
+
 class Source:
     """The text of an inventory file, and its lines.
 
     `text` is None if the file is not UTF-8 or has characters that YAML forbids. The error is then reported to `reader`,
-    which collects the problems of the file.
+    which collects the problems of the file. With `normalizes`, invisible characters are replaced or dropped.
     """
 
-    def __init__(self, path: Path, data: bytes, reader: SettingsReader) -> None:
+    def __init__(
+        self, path: Path, data: bytes, reader: SettingsReader, *, is_shared: bool = False, normalizes: bool = False
+    ) -> None:
         self.path = path
+        self.file = path if is_shared else None
+        """What the marks in this text have as their `file`."""
         self._hidden = reader.hidden
-        """Maps a line number to the column at which `reader` has found a secret while it read the settings.
+        """Maps a file and a line number to the column at which `reader` has found a secret while it read the settings.
 
         The rest of that line is never shown, even if the patterns above do not recognize the secret.
         """
@@ -52,22 +70,20 @@ class Source:
             text = decode_text(data)
         except NotUtf8Error as error:
             self.lines = [""] * error.line  # there is no text to quote
-            reader.error(Mark(error.line, 1), f"the file cannot be read: {error}")
+            reader.error(Mark(error.line, 1, self.file), f"the file cannot be read: {error}")
             return
 
+        if normalizes:
+            text = normalize_invisible_characters(text)
         self.lines = LINE_BREAK.split(text)
         illegal = [match.start() for match in _ILLEGAL.finditer(text)]
         for start in illegal[:_MAX_REPORTED_CHARACTERS]:
-            reader.error(_find_end_mark(text[:start]), f"the character U+{ord(text[start]):04X} is not allowed in YAML")
+            mark = _find_end_mark(text[:start])._replace(file=self.file)
+            reader.error(mark, f"the character U+{ord(text[start]):04X} is not allowed in YAML")
         if not illegal:
             self.text = text
 
-    def place_problems(self, unplaced_problems: Iterable[RawProblem]) -> tuple[InventoryProblem, ...]:
-        """Return the problems in the order of the file, each completed with the file's path and its masked line."""
-        problems = [self._place_problem(unplaced) for unplaced in unplaced_problems]
-        return tuple(sorted(problems, key=lambda problem: (problem.line, problem.column, problem.message)))
-
-    def _place_problem(self, unplaced: RawProblem) -> InventoryProblem:
+    def place_problem(self, unplaced: RawProblem) -> InventoryProblem:
         """Return one problem with the text of its line, in which secrets are masked.
 
         If the problem's position lies outside the text, the nearest position inside the text is used.
@@ -81,7 +97,7 @@ class Source:
         # Cut the line off at a known secret, and then mask anything else that looks like a secret. `caret` is the
         # position in the masked line that the error message will point to. It counts from 0, whereas columns count from
         # 1.
-        visible_length = self._hidden.get(line, len(text) + 1) - 1
+        visible_length = self._hidden.get((self.file, line), len(text) + 1) - 1
         visible_text = text[:visible_length] + (_MASK if visible_length < len(text) else "")
         source, caret = mask_secrets_in_line(visible_text, caret=column - 1)
         return InventoryProblem(
@@ -95,6 +111,14 @@ class Source:
             source=source,
             caret=caret,
         )
+
+
+def place_problems(sources: Sequence[Source], unplaced: Iterable[RawProblem]) -> tuple[InventoryProblem, ...]:
+    """Return the problems in the order of the files, each completed with its file's path and its masked line."""
+    by_file = {source.file: source for source in sources}
+    paths = [source.path for source in sources]
+    problems = (by_file[problem.mark.file].place_problem(problem) for problem in unplaced)
+    return tuple(sorted(problems, key=lambda item: (paths.index(item.file), item.line, item.column, item.message)))
 
 
 def _find_end_mark(before: str) -> Mark:

@@ -15,9 +15,14 @@ from mesosctl.model import DeclaredCluster, Role, Ssh
 from mesosctl.model.proxy import NO_PROXY
 from mesosctl.model.ssh import SSH
 from mesosctl.settings.fields import EMPTY_MAPPING, Key, collect_keys
+from mesosctl.settings.kinds import Text
 from mesosctl.settings.section import Section
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
+
+EXTENDS = "extends"
+NAME_KEYS = ("name", "cluster")
+"""The two keys under which an inventory may give the cluster's name."""
 
 COMPONENT_SECTIONS = {Role.MONITORING: Section(Monitoring), Role.INGRESS: Section(Ingress)}
 """The sections for optional services. Each section has the same name as the service's role.
@@ -38,6 +43,15 @@ _COMPONENT_KEYS = (
         "HAProxy on the hosts with the role ingress, which serves apps at their service ports and host names.",
         default=Ingress(),
     ),
+)
+
+_EXTENDS_KEY = Key(
+    EXTENDS,
+    Text("the path of one file"),
+    "A file with settings that several inventories share. Mappings are merged, and any other value in this file "
+    "replaces the shared one.",
+    default=None,
+    example="common.yaml",
 )
 
 # The next three keys need no field of their own. When the inventory is loaded, `ssh` and `host_settings` are merged
@@ -67,6 +81,7 @@ def _list_top_level_keys() -> Iterator[Key]:
     The keys without a field are inserted among the keys of `DeclaredCluster`'s fields.
     """
     inserted_after = {
+        "name": (_EXTENDS_KEY,),
         "defaults": spec_lists.KEYS,
         "hardening": (_SSH_KEY,),
         "hosts": (_HOST_SETTINGS_KEY,),

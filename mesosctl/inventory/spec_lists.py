@@ -116,11 +116,8 @@ def uses_role_lists(reader: SettingsReader) -> bool:
     return any(reader.has_value((key,)) or reader.is_invalid((key,)) for key in LISTS.values())
 
 
-def normalize_list_keys(root: nodes.Node) -> nodes.Node:
+def normalize_list_keys(root: nodes.Mapping) -> nodes.Mapping:
     """Return the document with `ingress: [HOST…]` renamed to `ingresses`, and likewise for all `ALSO_SECTIONS`."""
-    if not isinstance(root, nodes.Mapping):
-        return root
-
     new_keys: dict[str, str] = {}
     for role in ALSO_SECTIONS:
         if role not in root.entries or LISTS[role] in root.entries:

@@ -294,13 +294,14 @@ def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
 class _File(ScalarKind):
     """The base class of the kinds that read the path of a file on the machine that runs mesosctl.
 
-    A relative path starts at the inventory's folder. `register_file` resolves the path. That function also records that
-    the inventory depends on the file, because whoever copies the inventory needs the file too.
+    `register_file` resolves the path, and records that the inventory depends on the file.
     """
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         text = super().read(node, path, reader)
-        return INVALID if text is INVALID else self._read_file(register_file(text, reader), node.mark, reader)
+        return (
+            INVALID if text is INVALID else self._read_file(register_file(text, node.mark, reader), node.mark, reader)
+        )
 
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         """Return the key's value for this file, or report an error and return `INVALID`."""
@@ -407,7 +408,7 @@ class TarballFile(Text):
         text = super().read(node, path, reader)
         if text is INVALID or "://" in text:
             return text
-        file = register_file(text, reader)
+        file = register_file(text, node.mark, reader)
         # `Path.is_file` would raise an error for an impossible name, such as a name that is too long.
         if not os.path.isfile(file):
             return reader.error(node.mark, f"the file {file} does not exist")

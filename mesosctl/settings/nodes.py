@@ -7,6 +7,7 @@ kept as text. They are interpreted later, according to the declared type of thei
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import NamedTuple
 
 
@@ -15,6 +16,8 @@ class Mark(NamedTuple):
 
     line: int
     column: int
+    file: Path | None = None
+    """The shared file that has the position, or None for the file that was asked for. See `inventory/extends.py`."""
 
 
 @dataclass(slots=True)
@@ -66,6 +69,6 @@ def split_words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
     for word in re.finditer(rf"[^{separators}\s]+", scalar.text):
         if is_verbatim:
             text_column = scalar.mark.column + quote_width
-            start = Mark(scalar.mark.line, text_column + word.start())
-            end = Mark(scalar.mark.line, text_column + word.end())
+            start = scalar.mark._replace(column=text_column + word.start())
+            end = scalar.mark._replace(column=text_column + word.end())
         yield Scalar(start, end, word[0], plain=False)

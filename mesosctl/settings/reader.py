@@ -46,8 +46,8 @@ class RawProblem:
 class SettingsReader:
     """The state of reading one inventory: its problems so far, the positions of its keys, and which secrets it needs.
 
-    Relative paths in the inventory start at `folder`. Not every command needs every secret, so four boolean arguments
-    say which secrets must have a value.
+    Relative paths in the inventory start at `folder`, and those in a shared file at that file's folder. Not every
+    command needs every secret, so four boolean arguments say which secrets must have a value.
     """
 
     def __init__(
@@ -87,10 +87,12 @@ class SettingsReader:
 
         self.findings: dict[RawProblem, None] = {}
         """The problems, in the order in which they were reported. The dict serves as an ordered set."""
-        self.hidden: dict[int, int] = {}
-        """For each line with a secret, the column from which the line must not be shown."""
+        self.hidden: dict[tuple[Path | None, int], int] = {}
+        """For each file and line with a secret, the column from which the line must not be shown."""
         self.files: dict[Path, None] = {}
         """The files that the inventory refers to, such as secrets, keys and certificates."""
+        self.files_by_shared_file: dict[Path, set[Path]] = {}
+        """Those of `files` that each shared file refers to."""
 
         self._value_positions: dict[KeyPath, Mark] = {(): Mark(1, 1)}
         self._null_positions: dict[KeyPath, Mark] = {}
@@ -113,9 +115,9 @@ class SettingsReader:
         """Whether the inventory sets a key, either to a value or to `null`."""
         return self.has_value(path) or path in self._null_positions
 
-    def get_key_lines(self) -> dict[KeyPath, int]:
-        """Return the line of each key that the inventory mentions."""
-        return {path: mark.line for path, mark in (self._value_positions | self._null_positions).items()}
+    def get_key_positions(self) -> dict[KeyPath, Mark]:
+        """Return the position of each key that the inventory mentions."""
+        return self._value_positions | self._null_positions
 
     def is_invalid(self, path: KeyPath) -> bool:
         """Whether the value at this path was reported as invalid."""
@@ -150,7 +152,8 @@ class SettingsReader:
         """Remember that a secret begins at this position. Messages that quote the line will hide the rest of the
         line.
         """
-        self.hidden[mark.line] = min(mark.column, self.hidden.get(mark.line, mark.column))
+        line = (mark.file, mark.line)
+        self.hidden[line] = min(mark.column, self.hidden.get(line, mark.column))
 
     def invalidate(self, path: KeyPath) -> None:
         """Remember that the value at a path is unusable."""

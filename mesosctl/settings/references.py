@@ -10,6 +10,7 @@ Not every command needs every secret, so the subclasses of `SecretKind` differ i
 import codecs
 import os
 import re
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -81,7 +82,7 @@ class SecretKind(Kind):
         if not path_text or not path_text.isprintable():
             return reader.error(node, "`file:` needs a path", expected="file:PATH")
 
-        path = register_file(path_text, reader)
+        path = register_file(path_text, node.mark, reader)
         try:
             with path.open("rb") as file:
                 if os.fstat(file.fileno()).st_mode & 0o077:
@@ -95,7 +96,7 @@ class SecretKind(Kind):
                 return reader.error(node, message)
             if isinstance(error, NotUtf8Error):
                 reader.warning(node, message)
-            return Secret(reference, None)
+            return Secret(reference, None, path)
 
         if self._is_cluster_password and data.startswith(codecs.BOM_UTF8):
             message = (
@@ -109,7 +110,8 @@ class SecretKind(Kind):
             return reader.error(node, f"the secret file {path} is empty")
         if len(value) > MAX_SECRET_SIZE:
             return reader.error(node, f"the secret file {path} is larger than {MAX_SECRET_SIZE // 1024} KiB")
-        return self._create_secret(reference, value or None, node, reader)
+        secret = self._create_secret(reference, value or None, node, reader)
+        return replace(secret, file=path) if isinstance(secret, Secret) else secret
 
     def _create_secret(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
         if value is not None and not _is_one_line(value):
@@ -243,13 +245,16 @@ def resolve_path(text: str, folder: Path) -> Path:
         return folder / text
 
 
-def register_file(text: str, reader: SettingsReader) -> Path:
+def register_file(text: str, mark: nodes.Mark, reader: SettingsReader) -> Path:
     """Resolve the path of a file that the inventory refers to, record the path in `reader.files`, and return it.
 
-    The files are recorded because whoever copies the inventory to another machine needs them too.
+    `mark` is where the path is written. The files are recorded because whoever copies the inventory to another machine
+    needs them too.
     """
-    path = resolve_path(text, reader.folder)
+    path = resolve_path(text, mark.file.absolute().parent if mark.file else reader.folder)
     reader.files[path] = None
+    if mark.file:
+        reader.files_by_shared_file.setdefault(mark.file, set()).add(path)
     return path
 
 

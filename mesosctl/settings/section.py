@@ -44,6 +44,10 @@ class Section(Kind):
         self._finish = finish
         self._misplaced = misplaced or {}
 
+    def find_key(self, word: str) -> Key | None:
+        """Return the key that has this name or synonym."""
+        return self._keys_by_name_or_synonym.get(word)
+
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         values = self.read_values(node, path, reader)
         if values is None or any(key.required and key.name not in values for key in self.keys.values()):
@@ -66,7 +70,7 @@ class Section(Kind):
         # typo.
         spellings: dict[str, str] = {}
         for word, (word_node, value_node) in node.entries.items():
-            key = self._keys_by_name_or_synonym.get(word)
+            key = self.find_key(word)
             if key is None:
                 # Treat the key that was probably meant as present but invalid. Otherwise the typo would cause a second
                 # error, about a missing key.
@@ -209,10 +213,13 @@ class Abbreviated(Section):
         self._expand = expand
         self._short_types = short_types
 
-    def read_values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
+    def expand(self, node: nodes.Node) -> nodes.Node:
+        """Return the mapping that a short form stands for. Any other node is returned as it is."""
         is_short = isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and not node.null)
-        expanded = self._expand(node) if is_short else None
-        return super().read_values(expanded or node, path, reader)
+        return (self._expand(node) if is_short else None) or node
+
+    def read_values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
+        return super().read_values(self.expand(node), path, reader)
 
     def schema(self) -> dict[str, Any]:
         schema = super().schema()
@@ -233,12 +240,14 @@ class Variants(Kind):
         self.note = f"{words.note}, or a mapping with {' or '.join(self._by_first_key)}"
         self.expected = f"{words.expected}, or a mapping with the key {' or '.join(self._by_first_key)}"
 
+    def find_section(self, node: nodes.Mapping) -> Section | None:
+        """Return the form that a mapping has."""
+        return next((section for word, section in self._by_first_key.items() if word in node.entries), None)
+
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        if isinstance(node, nodes.Mapping):
-            for word, section in self._by_first_key.items():
-                if word in node.entries:
-                    return section.read(node, path, reader)
-        elif isinstance(node, nodes.Scalar) and not node.null:
+        if isinstance(node, nodes.Mapping) and (section := self.find_section(node)):
+            return section.read(node, path, reader)
+        if isinstance(node, nodes.Scalar) and not node.null:
             return self.words.read(node, path, reader)
         return reader.error(node.mark, f"`{path[-1]}` has an invalid value", expected=self.expected)
 

@@ -1,6 +1,7 @@
 """The types of two values in an inventory for which Python has no suitable type: secrets and proxy URLs."""
 
 from dataclasses import field
+from pathlib import Path
 
 from mesosctl.errors import InventoryError
 from mesosctl.support.frozen import frozen
@@ -16,6 +17,8 @@ class Secret:
 
     reference: str
     value: str | None = field(repr=False)
+    file: Path | None = field(default=None, repr=False, compare=False)
+    """The file that a reference in an inventory leads to."""
 
     def reveal(self) -> str:
         """Return the secret's value. Raise InventoryError if its reference could not be resolved."""

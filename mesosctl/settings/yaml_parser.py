@@ -11,6 +11,7 @@ These are the rules for an inventory. Files with definitions of apps are read by
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 import yaml
@@ -42,18 +43,18 @@ Complain = Callable[[Mark, str], object]
 """A callback that reports an error, given its position and a message."""
 
 
-def parse_yaml(text: str, complain: Complain) -> Node | None:
+def parse_yaml(text: str, complain: Complain, file: Path | None = None) -> Node | None:
     """Return the tree of the only document in `text`, and call `complain` for each error in the document.
 
-    Return None if the text is empty, or after a fatal error such as a syntax error.
+    Return None if the text is empty, or after a fatal error such as a syntax error. All marks get `file`.
     """
-    builder = TreeBuilder(complain)
+    builder = TreeBuilder(complain, file)
     loader: Any = yaml.CSafeLoader(text)
     try:
         while builder.can_continue and loader.check_event():
             builder.feed(loader.get_event())
     except yaml.MarkedYAMLError as error:
-        complain(locate_syntax_error(error), describe_syntax_error(error, text))
+        complain(locate_syntax_error(error)._replace(file=file), describe_syntax_error(error, text))
         return None
     finally:
         loader.dispose()
@@ -84,9 +85,9 @@ def is_merge_key(key: Scalar) -> bool:
     return key.text == "<<" and (key.plain or key.tag == "tag:yaml.org,2002:merge")
 
 
-def convert_mark(mark: Any) -> Mark:
+def convert_mark(mark: Any, file: Path | None = None) -> Mark:
     """Convert a position of libyaml, which counts from 0, to a `Mark`, which counts from 1."""
-    return Mark(mark.line + 1, mark.column + 1)
+    return Mark(mark.line + 1, mark.column + 1, file)
 
 
 def locate_syntax_error(error: yaml.MarkedYAMLError) -> Mark:
@@ -114,11 +115,12 @@ def describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
 class TreeBuilder:
     """Builds the tree of nodes from YAML events, which are passed to `feed` one by one."""
 
-    def __init__(self, complain: Complain) -> None:
+    def __init__(self, complain: Complain, file: Path | None = None) -> None:
         self.root: Node | None = None
         self.can_continue = True
         """False after an error that ends the parsing."""
         self._complain = complain
+        self._file = file
         self._open_frames: list[_Frame] = []
         """The lists and mappings that have begun and not yet ended, the innermost last."""
         self._anchors: dict[str, Node] = {}
@@ -126,7 +128,7 @@ class TreeBuilder:
 
     def feed(self, event: Any) -> None:
         """Add what one YAML event describes to the tree."""
-        mark = convert_mark(event.start_mark)
+        mark = convert_mark(event.start_mark, self._file)
         if isinstance(event, yaml.DocumentStartEvent):
             self._begin_document(mark)
         elif isinstance(event, yaml.AliasEvent):
@@ -134,7 +136,8 @@ class TreeBuilder:
         elif isinstance(event, yaml.ScalarEvent):
             self._refuse_tag(event, mark)
             is_plain = not event.style and event.tag is None
-            self._begin_node(event, Scalar(mark, convert_mark(event.end_mark), event.value, is_plain, event.tag))
+            end = convert_mark(event.end_mark, self._file)
+            self._begin_node(event, Scalar(mark, end, event.value, is_plain, event.tag))
         elif isinstance(event, yaml.SequenceStartEvent):
             self._refuse_tag(event, mark)
             self._push(self._begin_node(event, Sequence(mark)), mark)

@@ -91,6 +91,14 @@ class UnsavedInstance(msgspec.Struct, frozen=True, kw_only=True):
     """
 
 
+class SharedFile(msgspec.Struct, frozen=True):
+    """A file that the inventory extends. The names are keys of `Contents.files`."""
+
+    name: str
+    refers_to: tuple[str, ...] = ()
+    """The files in or below its folder that it refers to."""
+
+
 class Contents(msgspec.Struct, frozen=True):
     """Everything in a backup file except the data of volumes."""
 
@@ -101,7 +109,10 @@ class Contents(msgspec.Struct, frozen=True):
     """Who made the backup, as `user@machine`."""
     inventory: BackupFile
     files: Mapping[str, BackupFile]
-    """The files that the inventory refers to, by their paths relative to the inventory's folder."""
+    """The files that the inventory refers to, by their paths relative to the inventory's folder.
+
+    Only the paths of shared files, and of the files that those refer to, may lead out of that folder.
+    """
     state: Mapping[str, BackupFile]
     """The files in the cluster's state folder, where the control machine keeps keys and passwords, by file name."""
     data: Data | None = None
@@ -110,6 +121,8 @@ class Contents(msgspec.Struct, frozen=True):
     """The saved volumes, in the order of their streams in the file."""
     unsaved: tuple[UnsavedInstance, ...] = ()
     """The instances whose volumes are missing. If there are any, the backup is partial."""
+    shared: tuple[SharedFile, ...] = ()
+    """The files that the inventory extends, the nearest first."""
 
     @property
     def when(self) -> str:

@@ -47,7 +47,8 @@ from mesosctl.model.state import ClusterState, list_folders_named
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
 from mesosctl.model.vault import Vault
 from mesosctl.operations.backup import personal_files, revisions
-from mesosctl.operations.backup.contents import BackupFile, Contents, Data
+from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SharedFile
+from mesosctl.operations.backup.inventory_files import normalize_path, place_files
 from mesosctl.operations.backup.revisions import Revision
 from mesosctl.security import users, vault, vault_merge
 from mesosctl.support.text import list_some, plural
@@ -88,11 +89,11 @@ class ReferencedFiles(NamedTuple):
     """The files that an inventory refers to, grouped by whether an export includes them."""
 
     exported: list[Path]
-    """The small files in the inventory's folder. Only these are exported."""
+    """The shared files, and the small files in the folder of the inventory or of the shared file that has the path."""
     personal: list[Path]
     """The user's own files in ~/.ssh, links to these files, and copies of the user's private keys."""
     others: list[Path]
-    """The files that are outside the inventory's folder, or too large."""
+    """The files that are outside those folders, or too large."""
 
 
 def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Data | None = None) -> Contents:
@@ -100,16 +101,18 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
 
     `loaded` is the parsed inventory, which lists the files that the inventory refers to. Raises OSError.
     """
-    folder = inventory.absolute().parent
+    folder = normalize_path(inventory).parent
+    names = {path: os.path.relpath(path, folder) for path in classify_referenced_files(inventory, loaded).exported}
     contents = Contents(
         cluster=cluster.name,
         made=time.time(),
         by=describe_operator(),
         inventory=_read_backup_file(inventory),
-        files={
-            str(path.relative_to(folder)): _read_backup_file(path)
-            for path in classify_referenced_files(inventory, loaded).exported
-        },
+        files={name: _read_backup_file(path) for path, name in names.items()},
+        shared=tuple(
+            SharedFile(names[path], tuple(names[file] for file in files if file in names))
+            for path, files in _list_shared_files(loaded).items()
+        ),
         state={
             path.name: _read_backup_file(path)
             for path in _list_exported_state_files(cluster)
@@ -191,18 +194,30 @@ def lock_control_state(contents: Contents, inventory: Path) -> Iterator[None]:
 
 def classify_referenced_files(inventory: Path, loaded: Loaded) -> ReferencedFiles:
     """Sort the existing files that the inventory refers to into exported, personal and other files."""
-    folder = inventory.absolute().parent
-    paths = sorted({Path(os.path.normpath(path)) for path in loaded.files if path.is_file()})
+    folder, shared = normalize_path(inventory).parent, _list_shared_files(loaded)
+    paths = sorted({normalize_path(path) for path in loaded.files if path.is_file()})
 
     files = ReferencedFiles(exported=[], personal=[], others=[])
     for path in paths:
-        if personal_files.is_personal(path):
+        is_nearby = path.is_relative_to(folder) or any(path in nearby for nearby in shared.values())
+        if path in shared:
+            files.exported.append(path)
+        elif personal_files.is_personal(path):
             files.personal.append(path)
-        elif path.is_relative_to(folder) and path.stat().st_size <= MAX_FILE_BYTES:
+        elif is_nearby and path.stat().st_size <= MAX_FILE_BYTES:
             files.exported.append(path)
         else:
             files.others.append(path)
     return files
+
+
+def _list_shared_files(loaded: Loaded) -> dict[Path, list[Path]]:
+    """Return each shared file with the files in or below its folder that it refers to."""
+    nearby: dict[Path, list[Path]] = {}
+    for shared, files in loaded.shared.items():
+        path = normalize_path(shared)
+        nearby[path] = sorted(file for file in map(normalize_path, files) if file.is_relative_to(path.parent))
+    return nearby
 
 
 def find_withheld_files(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
@@ -212,8 +227,7 @@ def find_withheld_files(contents: Contents, inventory: Path, accepted: Collectio
     import them with `--accept personal-key`, but even then no existing file in the user's ~/.ssh is replaced.
     """
     files = {}
-    for name, file in contents.files.items():
-        path = Path(os.path.normpath(inventory.absolute().parent / name))
+    for name, path, file in place_files(contents, inventory)[1:]:
         is_in_own_ssh_folder = personal_files.is_in_own_folder(path)
         is_personal = is_in_own_ssh_folder or personal_files.is_exported_key(name, file.content)
         would_replace_own_file = is_in_own_ssh_folder and path.exists()
@@ -260,9 +274,15 @@ def list_registry_names(contents: Contents) -> list[str]:
 
     The inventory is parsed as plain YAML, because the files that it refers to may not exist on this machine.
     """
-    with suppress(yaml.YAMLError, KeyError, TypeError):
-        return sorted(yaml.safe_load(contents.inventory.content)["docker"]["logins"])
-    return []
+    names: set[str] = set()
+    for file in (contents.inventory, *(contents.files[shared.name] for shared in contents.shared)):
+        try:
+            names.update(yaml.safe_load(file.content)["docker"]["logins"])
+        except KeyError:
+            continue
+        except yaml.YAMLError, TypeError:  # `null` also cancels the credentials in the shared files
+            break
+    return sorted(names)
 
 
 def list_user_names(contents: Contents) -> list[str]:
@@ -300,19 +320,23 @@ def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] =
     newer_files = _find_newer_revisions(contents, _read_recorded_revisions(state))
     # An inventory also fails to load if the secrets in the state folder are damaged. So the inventory itself counts as
     # damaged only if the state folder is intact.
-    is_damaged = bool(loaded and not loaded.cluster and not _is_state_folder_damaged(state))
+    errors = loaded.errors if loaded and not _is_state_folder_damaged(state) else ()
+    damaged = {normalize_path(error.file) for error in errors}
+    own, *others = place_files(contents, inventory)
+    is_damaged = normalize_path(inventory) in damaged
     yield from _plan_edited_file(
-        inventory, contents.inventory, "inventory", has_unseen_revision=INVENTORY in newer_files, is_damaged=is_damaged
+        inventory, own.file, "inventory", has_unseen_revision=INVENTORY in newer_files, is_damaged=is_damaged
     )
 
-    folder = inventory.absolute().parent
     withheld = find_withheld_files(contents, inventory, accepted)
-    for name, file in contents.files.items():
-        path = Path(os.path.normpath(folder / name))
-        if path.is_relative_to(folder) and name not in withheld:
-            yield from _plan_edited_file(
-                path, file, "file of the inventory", has_unseen_revision=f"./{name}" in newer_files
-            )
+    shared_names = {name for shared in contents.shared for name in (shared.name, *shared.refers_to)}
+    for name, path, file in others:
+        if name in withheld or not path.is_relative_to(normalize_path(inventory).parent):
+            continue
+        # Each cluster counts revisions of its own. An old export must not undo what another cluster's has brought.
+        is_older = name in shared_names and path.exists() and file.modified < path.stat().st_mtime
+        is_news = f"./{name}" in newer_files and not is_older
+        yield from _plan_edited_file(path, file, "file of the inventory", has_unseen_revision=is_news)
 
     yield from _plan_vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
     yield from _plan_state_files(state, contents, has_newer_hosts=state.known_hosts.name in newer_files)
@@ -348,11 +372,8 @@ def find_kept_files(contents: Contents, inventory: Path, written: Collection[Pat
     Only the inventory and the files that it refers to are considered. Such a file is kept if it is newer on this
     machine, or if git tracks it.
     """
-    files = {inventory: contents.inventory}
-    files |= {Path(os.path.normpath(inventory.absolute().parent / name)): file for name, file in contents.files.items()}
-
     differing: list[Path] = []
-    for path, file in files.items():
+    for _, path, file in place_files(contents, inventory):
         if path in written or not path.is_file():
             continue
         if path.read_bytes() != file.content:

@@ -66,7 +66,7 @@ def test_the_readme_uses_the_collections_name(role: str) -> None:
 def test_every_setting_is_shown_by_a_role() -> None:
     paths = [path for path, _ in keys_below(INVENTORY)]
     unread = {path.partition(".")[0] for path in paths if not any(is_read_by(role, path) for role in NAMES)}
-    assert unread == {"backups", "ssh", "time"}  # for mesosctl's own backups, connections and checks
+    assert unread == {"backups", "extends", "ssh", "time"}  # these concern only the control machine
 
     of_hosts = " ".join(OF_HOST_READ_BY.values()).split()
     assert HOST.keys.keys() - of_hosts == {"address", "roles", "ssh"}

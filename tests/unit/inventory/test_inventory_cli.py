@@ -141,7 +141,7 @@ def test_validate_prints_all_problems() -> None:
     assert done.returncode == ExitCode.INVALID_INVENTORY
     assert done.stdout == ""
     assert done.stderr.startswith(
-        "i.yaml:4:1: error: unknown key `prot`\n  prot: 1\n  ^\n  expected: one of name, defaults"
+        "i.yaml:4:1: error: unknown key `prot`\n  prot: 1\n  ^\n  expected: one of name, extends, defaults"
     )
     assert "i.yaml:5:17: warning: the inventory contains a secret" in done.stderr
     assert done.stderr.endswith("i.yaml: 1 error, 1 warning\n")
@@ -192,7 +192,7 @@ def test_validate_shows_where_each_setting_comes_from() -> None:
     done = mesosctl("validate", "--effective", "i.yaml")
     lines = {" ".join(line.split()) for line in done.stdout.splitlines()}
     assert lines >= {
-        "selinux: disabled # line 2",
+        "selinux: disabled # i.yaml:2",
         "secure: true # default",
         "names.enabled: false # left out: only the bundled runtime supports that",
         "mesos.prefix: /usr # derived",
@@ -200,7 +200,8 @@ def test_validate_shows_where_each_setting_comes_from() -> None:
     }
     assert done.stderr.startswith("note: left out, because only the bundled runtime supports that: hardening.")
     settings = json.loads(mesosctl("validate", "--effective", "i.yaml", "-o", "json").stdout)["settings"]
-    assert {"key": "selinux", "value": "disabled", "origin": "inventory", "line": 2, "note": ""} in settings
+    origin = {"origin": "inventory", "file": "i.yaml", "line": 2, "note": ""}
+    assert {"key": "selinux", "value": "disabled", **origin} in settings
 
 
 def test_validate_without_secrets() -> None:

@@ -36,6 +36,8 @@ KEYS_WITHOUT_FIELD = {
     *(f"DeclaredCluster.{key}" for key in LISTS.values()),
     "DeclaredCluster.ssh",
     "DeclaredCluster.host_settings",
+    # The loader merges the shared file into the inventory.
+    "DeclaredCluster.extends",
     # A second spelling of `proxy.no_proxy`.
     "DeclaredCluster.no_proxy",
     # The model cannot import the classes of components, so their values are in `Cluster.own`.
@@ -160,7 +162,7 @@ def test_the_schema_takes_either_form_or_both() -> None:
     validator.validate(document)
     assert validator.is_valid({"slaves": ["a"], "masters": "m"})
     assert validator.is_valid({**document, "masters": ["m"]})
-    assert not validator.is_valid({"name": "demo"})
+    assert validator.is_valid({"extends": "base.yaml", "packages": ["htop"]}), "a shared file needs no hosts"
 
 
 def test_the_schema_describes_every_key_and_no_other() -> None:

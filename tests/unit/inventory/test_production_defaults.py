@@ -50,7 +50,7 @@ def warnings_of(text: str) -> list[str]:
 def effective(text: str) -> dict[str, EffectiveSetting]:
     loaded = read_bytes(text.encode(), Path("inventory.yaml"))
     assert loaded.cluster is not None, loaded.errors
-    return {setting.key: setting for setting in list_effective_settings(loaded.cluster, loaded.lines)}
+    return {setting.key: setting for setting in list_effective_settings(loaded.cluster, loaded.positions)}
 
 
 def suggestion(text: str) -> Problem:
@@ -192,7 +192,7 @@ def test_the_effective_settings_show_no_secret(monkeypatch: pytest.MonkeyPatch) 
         "marathon: {flags: {mesos_authentication_secret: env:SECRET, reporter_graphite: env:SECRET}}\n"
     )
     loaded = read_bytes(text.encode(), Path("inventory.yaml"))
-    shown = str(list_effective_settings(loaded.cluster, loaded.lines))
+    shown = str(list_effective_settings(loaded.cluster, loaded.positions))
     assert "env:SECRET" in shown
     for secret in ("sesame", loaded.cluster.vault.keystore, *loaded.cluster.vault.passwords.values()):
         assert secret not in shown

@@ -322,3 +322,71 @@ def test_an_import_never_replaces_a_file_in_the_users_ssh_folder(anna, bea, monk
 
     bea.take(earlier, control_machine.PERSONAL_KEY)
     assert (own.read_text(), list(own.parent.iterdir())) == ("her own key", [own])
+
+
+SHARED = """\
+proxy: {http: "http://proxy.example:3128", username: me, password: "file:secrets/proxy"}
+docker: {logins: {registry.example: {username: me, password: "file:secrets/proxy"}}}
+"""
+
+
+def share_settings(machine: Machine, shared: Path, link: str) -> None:
+    """Move the proxy of a machine's inventory into a shared file, which the inventory refers to as `link`."""
+    (shared.parent / "secrets").mkdir(parents=True, exist_ok=True)
+    (shared.parent / "secrets" / "proxy").write_text("shared password\n")
+    shared.write_text(SHARED)
+    machine.inventory.parent.mkdir(exist_ok=True)
+    machine.inventory.write_text(f"extends: {link}\nname: c1\nhosts:{INVENTORY.partition('hosts:')[2]}")
+
+
+@pytest.mark.parametrize("is_chain", [False, True])
+@pytest.mark.parametrize("is_absolute", [False, True])
+@pytest.mark.parametrize("link", ["common.yaml", "site/common.yaml", "../common.yaml", "../../site/common.yaml"])
+def test_an_import_has_the_shared_files_in_the_inventorys_folder(
+    anna: Machine, bea: Machine, link: str, is_absolute: bool, is_chain: bool
+) -> None:
+    shared = Path(os.path.normpath(anna.inventory.parent / link))
+    share_settings(anna, shared, str(shared) if is_absolute else link)
+    if is_chain:
+        (anna.folder / "base.yaml").write_text("packages: [htop]\n")
+        shared.write_text(f"extends: {os.path.relpath(anna.folder / 'base.yaml', shared.parent)}\n{SHARED}")
+    contents = msgspec.msgpack.decode(msgspec.msgpack.encode(anna.export()), type=Contents)
+
+    bea.take(contents)
+
+    assert bea.cluster.proxy.password.reveal() == "shared password"
+    assert bea.cluster.packages == (("htop",) if is_chain else ())
+    assert all(path.resolve().is_relative_to(bea.inventory.parent) for path in read(bea.inventory).files)
+    assert sorted(path.name for path in bea.folder.iterdir()) == ["cluster", "state"]
+    assert control_machine.find_kept_files(contents, bea.inventory, []) == []
+    assert control_machine.list_registry_names(contents) == ["registry.example"]
+
+
+def test_a_later_export_updates_a_moved_shared_file(anna: Machine, bea: Machine) -> None:
+    share_settings(anna, anna.folder / "common.yaml", "../common.yaml")
+    bea.take(anna.export())
+    (anna.folder / "common.yaml").write_text(SHARED + "packages: [htop]\n")
+
+    assert bea.take(anna.export()) == ["common.yaml"]
+    assert bea.cluster.packages == ("htop",)
+
+
+def test_an_import_leaves_the_shared_file_of_a_checkout_alone(anna: Machine, bea: Machine) -> None:
+    for machine in (anna, bea):
+        share_settings(machine, machine.folder / "common.yaml", "../common.yaml")
+    (anna.folder / "common.yaml").write_text(SHARED + "packages: [htop]\n")
+    contents = anna.export()
+
+    assert not {"inventory.yaml", "common.yaml", "proxy"} & set(bea.take(contents))
+    assert control_machine.find_kept_files(contents, bea.inventory, []) == [bea.folder / "common.yaml"]
+
+
+def test_an_old_export_keeps_the_shared_file_that_another_cluster_has_brought(anna: Machine, bea: Machine) -> None:
+    share_settings(anna, anna.inventory.with_name("common.yaml"), "common.yaml")
+    os.utime(anna.inventory.with_name("common.yaml"), (1000, 1000))
+    bea.inventory.parent.mkdir(parents=True)
+    bea.inventory.with_name("common.yaml").write_text(SHARED + "packages: [htop]\n")
+
+    bea.take(anna.export())
+
+    assert bea.cluster.packages == ("htop",)
