@@ -75,6 +75,7 @@ def test_overview_shows_the_resources_of_the_cluster(page: Page) -> None:
     expect(page.locator("dl.cards > div", has_text="Running tasks").locator(".remark")).to_have_text("Starting: 0")
     expect(page.locator("main")).to_contain_text(f"mesosctl {__version__} (compatible with Mesos 1.")
     expect(page.locator("tbody tr")).to_contain_text([TASK])
+    expect(page.locator("tbody tr", has_text=TASK).locator("td.number")).to_have_text(["0.1", "32 MiB"])
     assert page.title().startswith("paged")
 
 

@@ -24,8 +24,8 @@ export function agentTasks(app, agent, sandbox, framework) {
     ["Name", (row) => row.task.name, "wide"],
     ["Framework", (row) => (framework ? h("a", { href: framework(row.framework.id) }, row.framework.name) : row.framework.name), "wide"],
     ["State", (row) => state(row.task.state)],
-    ["CPUs", (row) => number(row.task.resources.cpus), "number"],
-    ["Memory", (row) => megabytes(row.task.resources.mem), "number"],
+    ["CPUs", (row) => number(row.task.resources.cpus), "number", (row) => row.task.resources.cpus],
+    ["Memory", (row) => megabytes(row.task.resources.mem), "number", (row) => row.task.resources.mem],
     ["", (row) => h("a", { href: sandbox(row.directory), "aria-label": `Sandbox of ${row.task.id}` }, "Sandbox")],
   ];
   const text = (row) => `${row.task.id} ${row.task.name} ${row.framework.name} ${row.task.state}`;

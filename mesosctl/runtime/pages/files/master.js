@@ -100,6 +100,8 @@ function taskTable(app, tasks, { agents, frameworks }, empty) {
     ["State", (task) => state(task.state === "TASK_RUNNING" && last(task).healthy === false ? "unhealthy" : task.state)],
     ["Framework", (task) => frameworkLink(task.framework_id, owners.get(task.framework_id)), "wide"],
     ["Agent", (task) => agentLink(hosts, task.slave_id)],
+    ["CPUs", (task) => number(task.resources.cpus), "number", (task) => task.resources.cpus],
+    ["Memory", (task) => megabytes(task.resources.mem), "number", (task) => task.resources.mem],
     ["Since", (task) => ago(last(task).timestamp)],
     ["", (task) => h("a", { href: sandbox(task.slave_id, latest(task.framework_id, task.executor_id || task.id)), "aria-label": `Sandbox of ${task.id}` }, "Sandbox")],
   ], tasks, { text: (task) => `${task.id} ${task.name} ${task.state} ${hosts.get(task.slave_id)} ${owners.get(task.framework_id)}`, empty });
