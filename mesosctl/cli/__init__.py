@@ -67,6 +67,7 @@ GROUPS: dict[str, dict[str, tuple[str, str]]] = {
             "workloads.volume:volume",
             "List, export, import and restore persistent volumes.",
         ),
+        "framework": ("workloads.framework:framework", "List, connect and remove frameworks, such as Spark."),
     },
     "Find out what is wrong": {
         "status": (

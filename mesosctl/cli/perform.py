@@ -37,7 +37,7 @@ def perform_on_marathon[P: marathon.MarathonPlan, E, R](
 
     def plan_and_apply() -> None:
         plan = operation.plan(connection)
-        if plan.pending:
+        if plan.pending and operation.changes_marathon:
             connection.require_supported_marathon()
 
         # `plan.refusal` is an error if the operation is not allowed, and otherwise None. Show the plan before raising

@@ -33,6 +33,7 @@ Such a master responds with 307 if it knows the leader. It responds with 503 if 
 starting.
 """
 SCALARS = ("cpus", "mem", "disk", "gpus")
+_ENDED_STATES = {f"TASK_{name}" for name in ("FINISHED", "FAILED", "KILLED", "ERROR", "LOST", "DROPPED", "GONE")}
 _MAX_AGENT_IDS_IN_URL = 50
 """A request for resource usage lists at most this many agents. If more are needed, it asks for all agents."""
 _MISSING_PASSWORDS_ADVICE = (
@@ -110,6 +111,50 @@ class MasterTask:
     healthy: bool | None
     started: float | None
     resources: Mapping[str, float]
+
+    @property
+    def has_ended(self) -> bool:
+        return self.state in _ENDED_STATES
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HeldOffer:
+    """An offer that its framework has not answered yet. No other framework can get these resources meanwhile."""
+
+    agent_id: str
+    resources: Mapping[str, float]
+    ports: tuple[range, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Framework:
+    """A registered framework as the leading master reports it."""
+
+    id: str
+    name: str
+    """Its name, or its id if it has none. Several frameworks can have the same name."""
+    principal: str | None = None
+    roles: tuple[str, ...] = ()
+    connected: bool = True
+    active: bool = True
+    """Whether it gets offers."""
+    used: Mapping[str, float] = field(default_factory=dict)
+    """The scalar resources of its tasks and executors."""
+    tasks: Sequence[MasterTask] = ()
+    """The tasks that have not ended, including unreachable tasks."""
+    offers: Sequence[HeldOffer] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RoleLimit:
+    """The most that a role and its subroles may have together, and what counts against that now."""
+
+    role: str
+    limit: Mapping[str, float]
+    consumed: Mapping[str, float]
+
+    def applies_to(self, framework_roles: Sequence[str]) -> bool:
+        return any(f"{role}/".startswith(f"{self.role}/") for role in framework_roles)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -200,13 +245,26 @@ class Master:
             unreachable=list(map(parse_agent, self._get_optional("/page/agents/unreachable") or ())),
         )
 
-    def tasks(self) -> list[MasterTask]:
-        """Return the tasks of all frameworks, including unreachable tasks."""
+    def list_frameworks(self) -> list[Framework]:
+        return list(map(_parse_framework, self._get("/frameworks").get("frameworks") or ()))
+
+    def list_role_limits(self) -> list[RoleLimit]:
+        """Return the limits of the roles that have any. Masters before Mesos 1.9 report none."""
+        quotas = {role["name"]: role.get("quota") or {} for role in self._get("/roles").get("roles") or ()}
         return [
-            _parse_task(framework, task)
-            for framework in self._get("/frameworks").get("frameworks") or ()
-            for task in (*(framework.get("tasks") or ()), *(framework.get("unreachable_tasks") or ()))
+            RoleLimit(role=role, limit=quota["limit"], consumed=quota.get("consumed") or {})
+            for role, quota in quotas.items()
+            if quota.get("limit")
         ]
+
+    def tasks(self) -> list[MasterTask]:
+        """Return the tasks of all frameworks that have not ended, including unreachable tasks."""
+        return [task for framework in self.list_frameworks() for task in framework.tasks]
+
+    def find_tasks(self, id: str) -> list[MasterTask]:
+        """Return the running and the ended tasks with this id, the newest first. Each framework chooses its own ids."""
+        tasks = self._get(f"/tasks?{urlencode({'task_id': id})}").get("tasks") or ()
+        return [_parse_task(task, task["framework_id"]) for task in tasks if task["id"] == id]
 
     def fetch_last_statuses(self) -> dict[str, LastStatus]:
         """Return the last status of each task that the master knows, by task id. Unlike `tasks`, it has the reason."""
@@ -276,19 +334,10 @@ class Master:
                 names[framework["id"]] = framework.get("name") or framework["id"]
         return by_agent
 
-    def connected_frameworks(self) -> set[str]:
-        """Return the ids of the frameworks whose scheduler is subscribed."""
-        frameworks = self._get("/frameworks").get("frameworks") or ()
-        return {framework["id"] for framework in frameworks if framework.get("connected")}
-
     def list_unauthenticated_frameworks(self) -> list[str]:
         """Return the names of the active frameworks that have no principal."""
-        frameworks = self._get("/frameworks").get("frameworks") or ()
-        return sorted(
-            str(framework.get("name"))
-            for framework in frameworks
-            if framework.get("active") and not framework.get("principal")
-        )
+        frameworks = self.list_frameworks()
+        return sorted(framework.name for framework in frameworks if framework.active and not framework.principal)
 
     def deactivate(self, agent: Agent) -> None:
         self._call_for_agent("DEACTIVATE_AGENT", agent)
@@ -477,22 +526,49 @@ def _parse_status(status: Json) -> LastStatus:
     )
 
 
-def _parse_task(framework: Json, task: Json) -> MasterTask:
-    """Convert a task's JSON from the master's `/frameworks` to a `MasterTask`."""
+def _parse_framework(document: Json) -> Framework:
+    """Convert a framework's JSON from the master's `/frameworks` to a `Framework`."""
+    name = document.get("name") or document["id"]
+    tasks = (_parse_task(task, name) for key in ("tasks", "unreachable_tasks") for task in document.get(key) or ())
+    return Framework(
+        id=document["id"],
+        name=name,
+        principal=document.get("principal") or None,
+        roles=tuple(document.get("roles", [document.get("role", "*")])),
+        connected=bool(document.get("connected")),
+        active=bool(document.get("active")),
+        used=_pick_scalars(document.get("used_resources")),
+        tasks=[task for task in tasks if not task.has_ended],
+        offers=[
+            HeldOffer(
+                agent_id=offer["slave_id"],
+                resources=_pick_scalars(offer["resources"]),
+                ports=_parse_port_ranges(offer["resources"].get("ports", "")),
+            )
+            for offer in document.get("offers") or ()
+        ],
+    )
+
+
+def _pick_scalars(resources: Json | None) -> dict[str, float]:
+    return {name: (resources or {}).get(name, 0) for name in SCALARS}
+
+
+def _parse_task(task: Json, framework_name: str) -> MasterTask:
+    """Convert a task's JSON from the master's `/frameworks` or `/tasks` to a `MasterTask`."""
     statuses = task.get("statuses") or [{}]
     containers = ((status.get("container_status") or {}).get("container_id") or {} for status in statuses)
-    resources = task.get("resources") or {}
 
     return MasterTask(
         id=task["id"],
         name=task.get("name", ""),
         state=task["state"],
-        framework=framework.get("name") or framework["id"],
+        framework=framework_name,
         framework_id=task["framework_id"],
         agent_id=task["slave_id"],
         executor_id=task.get("executor_id") or task["id"],
         nested_container=next((container["value"] for container in containers if container.get("parent")), None),
         healthy=statuses[-1].get("healthy"),
         started=statuses[0].get("timestamp"),
-        resources={name: resources.get(name, 0) for name in SCALARS},
+        resources=_pick_scalars(task.get("resources")),
     )

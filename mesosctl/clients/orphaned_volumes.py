@@ -21,7 +21,7 @@ def find_orphaned_volumes(apis: ClusterApis, volumes: Iterable[Volume]) -> set[s
         return set()
 
     # A volume is not orphaned if its framework is connected, because a second Marathon may share the cluster.
-    connected = apis.master().connected_frameworks()
+    connected = {framework.id for framework in apis.master().list_frameworks() if framework.connected}
     ids = {volume.id for volume in foreign if volume.framework_id not in connected}
     if ids and current_id is None:
         raise MesosctlError("Marathon does not tell its framework id", fix="mesosctl doctor says why")

@@ -1,4 +1,4 @@
-"""Reads log files from the sandboxes of Marathon's instances, directly from the Mesos agents.
+"""Reads log files from the sandboxes of tasks, directly from the Mesos agents.
 
 The master knows the agent's address, and the agent's `/state` has the path of the sandbox.
 
@@ -85,10 +85,14 @@ def _parse_agent_entries(answer: HttpAnswer) -> Iterator[Json]:
 
 
 class SandboxFiles:
-    """Reads the files in an instance's sandbox. It implements `LogFiles`, and raises SandboxError or TransportError."""
+    """Reads the files in an instance's sandbox. It implements `LogFiles`, and raises SandboxError or TransportError.
 
-    def __init__(self, server: HttpClient, instance: Instance) -> None:
+    `framework_id` is needed if another framework may have a task with the same id.
+    """
+
+    def __init__(self, server: HttpClient, instance: Instance, framework_id: str | None = None) -> None:
         self.instance = instance
+        self._framework_id = framework_id
         self._server = server
 
     def read_page(self, name: str, position: int, length: int, period: Period | None) -> LogPage | None:
@@ -114,7 +118,10 @@ class SandboxFiles:
         state = self._parse_response(self._server.get("/state"), "its state")
         frameworks = [*(state.get("frameworks") or ()), *(state.get("completed_frameworks") or ())]
         for framework in frameworks:
-            executors = [*(framework.get("executors") or ()), *(framework.get("completed_executors") or ())]
+            if self._framework_id not in (None, framework.get("id")):
+                continue
+            # A framework may use an id again, so begin with the newest executors.
+            executors = [*(framework.get("executors") or ()), *reversed(framework.get("completed_executors") or ())]
             for executor in executors:
                 if path := _find_task_directory(executor, self.instance.task):
                     return path
@@ -146,8 +153,8 @@ class SandboxFiles:
 def _find_task_directory(executor: Json, task: str) -> str | None:
     """Return a task's sandbox if this executor runs the task, or else None.
 
-    An executor for a single task has the same id and the same directory as that task. An executor for several tasks has
-    a subdirectory for each task.
+    Mesos' executor for task groups has a subdirectory for each task. With any other executor, the tasks share the
+    executor's directory.
     """
     directory = str(executor.get("directory") or "")
     if executor.get("id") == task:
@@ -155,4 +162,6 @@ def _find_task_directory(executor: Json, task: str) -> str | None:
     tasks: Iterable[Json] = (
         listed for name in ("tasks", "queued_tasks", "completed_tasks") for listed in executor.get(name) or ()
     )
-    return f"{directory}/tasks/{task}" if any(listed.get("id") == task for listed in tasks) else None
+    if not any(listed.get("id") == task for listed in tasks):
+        return None
+    return f"{directory}/tasks/{task}" if executor.get("type") == "DEFAULT" else directory

@@ -66,6 +66,9 @@ TOUR = """
 0 job destroy: dump --yes
 0 nodes: => h1
 0 tasks: => /web
+0 framework list: => marathon
+64 framework credentials: spark => declares no framework
+4 framework remove: marathon --yes => is Marathon
 0 audit: --requests
 0 doctor:
 0 verify:

@@ -71,6 +71,8 @@ TOUR = """
 0 app cancel: unplaceable --yes
 0 nodes:
 0 tasks:
+0 framework list:
+4 framework remove: marathon --dry-run
 0 job apply: job.yaml
 1 job run: dump
 0 job list:

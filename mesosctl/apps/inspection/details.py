@@ -1,8 +1,10 @@
 """Gathers what `mesosctl app show` prints about one app or pod, or about one of its stored versions."""
 
 from collections.abc import Mapping
+from contextlib import suppress
 
 from mesosctl.apps.inspection.access import AppAccess, fetch_app_access
+from mesosctl.apps.inspection.blockers import Blocker, find_blockers, lacks_resources
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.logs import LogExcerpt
 from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod, suggest_ids_if_not_found
@@ -10,6 +12,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Document, Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.state import AppState
+from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE
 from mesosctl.shared.marathon_model.answers.diagnosis import ReplacedTask
 from mesosctl.support.frozen import frozen
@@ -27,6 +30,8 @@ class AppDetails:
     """The addresses of each instance by its task id, in a form that this machine can connect to."""
     excerpt: LogExcerpt | None
     """The last output of the instance that failed most recently. None unless the app keeps failing."""
+    blocker: Blocker | None = None
+    """The framework or limit that makes an instance wait, if the master shows one."""
     definition: Spec
     document: Document
     """Marathon's JSON for the app or pod, as it was received."""
@@ -60,8 +65,8 @@ class StoredVersion:
 def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool) -> AppDetails:
     """Return the definition, state and addresses of the app or pod `name`. Raises NotFound.
 
-    With `with_output`, the last output of a failing instance is included. The output is optional because reading it may
-    require a connection to the instance's agent.
+    With `with_output`, the last output of a failing instance and the blocker of a waiting one are included. They are
+    optional because they may require a connection to the master or the instance's agent.
     """
     marathon = connection.marathon
     workload = find_app_or_pod(connection, name)
@@ -73,6 +78,12 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
     if with_output and state.failure and state.status in ("failing", "delayed"):
         excerpt = connection.open_logs().read_excerpt(state.id, state.failure.instance)
 
+    blocker = None
+    if with_output and lacks_resources(state):
+        # This user may have no access to the master. Marathon's own reason is shown in any case.
+        with suppress(MesosctlError):
+            blocker = find_blockers(connection.mesos, marathon.framework_id(), [state]).get(state.id)
+
     return AppDetails(
         kind=workload.kind,
         state=state,
@@ -82,6 +93,7 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
             for instance in state.instances
         },
         excerpt=excerpt,
+        blocker=blocker,
         definition={name: value for name, value in specs.definition_of(workload.spec).items() if name != "id"},
         document=workload.document,
         queue_document=queue[0].document if queue else None,

@@ -9,10 +9,14 @@ import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 
+from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.log_selection import LogFormatter, LogSelection, ends_before, format_time, is_over
 from mesosctl.apps.inspection.logs import LogSource, TaskLogs, add_advice
+from mesosctl.apps.inspection.lookup import absolute, suggest_ids_if_not_found
+from mesosctl.apps.inspection.single_task_logs import SingleTaskLogs
 from mesosctl.clients.log_reader import MIN_PAGE_BYTES, LogReader, LogText
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.log_pages import MAX_PAGE_BYTES, MICROSECONDS, STREAMS, Mark
@@ -55,7 +59,14 @@ class LogStream:
     """
 
     def __init__(
-        self, logs: TaskLogs, id: str, names: Sequence[str], part: str, selection: LogSelection, *, follows: bool
+        self,
+        logs: TaskLogs | SingleTaskLogs,
+        id: str,
+        names: Sequence[str],
+        part: str,
+        selection: LogSelection,
+        *,
+        follows: bool,
     ) -> None:
         self._logs = logs
         self._app_id = id
@@ -82,6 +93,40 @@ class LogStream:
         These are the running tasks, plus a task that has crashed recently. If there are no such tasks, the task that
         exited last is shown. A selection by time shows all tasks.
         """
+
+    @classmethod
+    def open(
+        cls,
+        connection: ClusterConnection,
+        id: str,
+        names: Sequence[str],
+        part: str,
+        selection: LogSelection,
+        *,
+        follows: bool,
+        agent_user: str | None,
+    ) -> LogStream:
+        """Return the stream of the app or pod `id`, or else of any framework's task with that id.
+
+        If there is no such task either, Marathon's error is raised.
+        """
+        open_stream = partial(cls, names=names, part=part, selection=selection, follows=follows)
+        try:
+            with suggest_ids_if_not_found(connection, absolute(id)):
+                return open_stream(connection.open_logs(agent_user), absolute(id))
+        except MesosctlError as error:
+            raise_if_refused(error)
+            is_task = False
+            # Mesos allows no slash in a task's id.
+            with suppress(MesosctlError):
+                is_task = "/" not in id and bool(connection.mesos.find_tasks(id))
+            if not is_task:
+                raise
+        return open_stream(SingleTaskLogs(connection, agent_user), id)
+
+    @property
+    def is_of_app(self) -> bool:
+        return isinstance(self._logs, TaskLogs)
 
     @property
     def is_empty(self) -> bool:
@@ -112,10 +157,10 @@ class LogStream:
         yield from self._read_all(self._read_selected_lines)
 
     def follow_new_lines(self) -> Iterator[LogItem]:
-        """Yield new lines until the period is over, also from tasks that start later. Call `read_last_lines` first."""
+        """Yield new lines until no more can come, also from tasks that start later. Call `read_last_lines` first."""
         while True:
             next_poll = time.monotonic() + POLL_SECONDS
-            is_last_poll = is_over(self._period)
+            is_last_poll = is_over(self._period) or self._logs.is_finished
             ended: set[LogSource] = set()
             try:
                 running = self._open_new_tasks()

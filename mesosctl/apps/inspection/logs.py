@@ -79,6 +79,9 @@ class TaskLogs:
     `direct`, files are always read from the agents.
     """
 
+    is_finished = False
+    """Whether no further output can come. An app can always get new instances."""
+
     def __init__(self, marathon: MarathonClient, agents: Callable[[], Agents], *, direct: bool = False) -> None:
         self._marathon = marathon
         self._get_agents = agents

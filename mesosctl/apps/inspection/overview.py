@@ -31,7 +31,6 @@ _MARATHON_TASK = re.compile(r"([a-z0-9_.-]+)\.(?:instance-)?([0-9a-f]{8})-[0-9a-
 It has three groups: the app's id with underscores instead of slashes, the first 8 digits of the instance's UUID, and
 the container's name if the task belongs to a pod.
 """
-_ENDED = {f"TASK_{name}" for name in ("FINISHED", "FAILED", "KILLED", "ERROR", "LOST", "DROPPED", "GONE")}
 
 
 @dataclass(frozen=True)
@@ -128,7 +127,7 @@ class Overview:
 
         self._inventory_names = {id: self._find_inventory_name(agent) for id, (agent, _) in self._agents.items()}
         """The name that each agent's host has in the inventory, or None, by agent id."""
-        self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
+        self._tasks = master.tasks()
 
     def list_agent_rows(self) -> list[AgentOverview]:
         """Return a row for each agent that the master knows, and for each agent that only the inventory lists."""

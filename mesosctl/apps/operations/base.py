@@ -43,6 +43,8 @@ class MarathonOperation[P: MarathonPlan, E, R](ABC):
 
     Starting over suits an operation that asks no question, and means the same whatever the other change was.
     """
+    changes_marathon: ClassVar[bool] = True
+    """False for an operation that only calls the master, and so must also work while Marathon is down."""
 
     @abstractmethod
     def plan(self, connection: ClusterConnection) -> P:

@@ -13,7 +13,7 @@ from mesosctl.apps.inspection.causes.buffering import explain_missing_output
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.log_selection import LogSelection
 from mesosctl.apps.inspection.log_stream import LogItem, LogLines, LogStream
-from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod, suggest_ids_if_not_found
+from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.log_options import since_option, timestamps_option, until_option
 from mesosctl.cli.screen import echo, echo_task_output
@@ -26,7 +26,7 @@ DEFAULT_LINES = 100
 COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
 
 
-@click.command(short_help="Show the output of an app's instances.")
+@click.command(short_help="Show the output of an app's instances, or of any task.")
 @id_argument
 @click.option(
     "-f", "--follow", is_flag=True, help="Keep printing new output until Ctrl-C, including that of new instances."
@@ -73,11 +73,13 @@ def logs(
     agent_user: str | None,
     connection: ClusterConnection,
 ) -> ExitCode:
-    """Show the output of an app's instances.
+    """Show the output of an app's instances, or of any task.
 
     If an instance of the app or pod has crashed in the last ten minutes, its output is shown too. What the instances
     wrote to standard output is printed to standard output, and what they wrote to standard error is printed to standard
     error.
+
+    ID may also be the id of a running or ended task of any framework. `mesosctl tasks` lists the running ones.
 
     With --since, --until or --timestamps, all lines are merged by time, including those of instances that have ended.
 
@@ -93,14 +95,15 @@ def logs(
         lines = DEFAULT_LINES
     selection = LogSelection(lines=lines, since=since, until=until, timestamps=timestamps)
 
-    # Make the id absolute: `web` becomes `/web`.
-    id = absolute(id)
-    # If the app does not exist, `suggest_ids_if_not_found` adds the ids of similar apps to the error.
-    with suggest_ids_if_not_found(connection, id):
-        stream = LogStream(connection.open_logs(agent_user), id, file_names, instance or "", selection, follows=follow)
+    stream = LogStream.open(
+        connection, id, file_names, instance or "", selection, follows=follow, agent_user=agent_user
+    )
+    id = absolute(id) if stream.is_of_app else id
     if stream.is_empty and not follow:
         what = f"{id} has no {'such instance' if instance else 'instances'}"
-        raise MesosctlError(what, fix=f"see why: {connection.format_command(f'show {id}')}")
+        raise MesosctlError(
+            what, fix=f"see why: {connection.format_command(f'show {id}')}" if stream.is_of_app else None
+        )
 
     _print_lines(stream.read_last_lines())
     if stream.is_silent and lines and not has_period and file_names == STREAMS:
@@ -115,7 +118,7 @@ def logs(
 def _explain_silence(connection: ClusterConnection, id: str) -> None:
     """Say on standard error that the app has written nothing, and why that may be."""
     text = f"{id} has no output yet."
-    # The app may just have been destroyed. That is no reason to fail.
+    # `id` may be a task's, or the app may just have been destroyed. That is no reason to fail.
     with suppress(MesosctlError):
         cause = explain_missing_output(find_app_or_pod(connection, id).spec)
         text += f" {cause}"

@@ -122,7 +122,8 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
     # only be about waiting instances.
     cause_is_waiting = state.status == "waiting" or not state.diagnosis
     if state.cause and state.waiting and cause_is_waiting:
-        echo(f"{state.waiting.count} waiting: {state.cause}", escape=True, colour="yellow")
+        reason = f"{app.blocker.reason}\n  {app.blocker.fix}" if app.blocker else state.cause
+        echo(f"{state.waiting.count} waiting: {reason}", escape=True, colour="yellow")
     elif state.cause and state.status != "unserved":  # the warnings already say why an app is unserved
         echo(f"{state.status}: {state.cause}", escape=True, colour=STATUS_COLOURS.get(state.status))
 

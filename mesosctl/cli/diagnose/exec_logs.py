@@ -191,7 +191,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     """Show the logs of a cluster service from all its hosts.
 
     The command merges the service's log files and journals by time, and begins each line with its host. Times are in
-    this machine's time zone. For the output of your own apps, use `mesosctl app logs`.
+    this machine's time zone. For the output of your own apps and tasks, use `mesosctl app logs`.
 
     \b
     Examples:

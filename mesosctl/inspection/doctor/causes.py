@@ -434,8 +434,7 @@ def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
     A disconnected Marathon does not count if it is also unhealthy, because an unhealthy Marathon is reported
     separately.
     """
-    masters, marathons = status.healths.get("masters"), status.healths.get("marathon")
-    address = masters.address if isinstance(masters, MastersHealth) else "MASTER"
+    marathons = status.healths.get("marathon")
 
     for host in status.hosts:
         state = host.standings.get(Role.MASTER)
@@ -448,11 +447,8 @@ def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
             unexplained_count -= 1
 
         if unexplained_count > 0:
-            evidence = f"{plural(state.disconnected, 'framework')} disconnected; {address}/frameworks has the ids"
-            fix = (
-                "start the framework again. Or stop its tasks: for a Marathon that lost its state with `mesosctl "
-                f"recover without-backup --end-tasks`, for another framework with a POST to {address}/teardown"
-            )
+            evidence = f"{plural(state.disconnected, 'framework')} disconnected"
+            fix = "start the framework again; `mesosctl framework list` shows which it is"
             yield Problem("no-owner", (host.host,), evidence, fix, title="tasks without an owner")
 
 

@@ -5,15 +5,10 @@ this package find.
 """
 
 from collections.abc import Sequence
-from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from mesosctl.clients import workloads
-from mesosctl.clients.apis import ClusterApis
-from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
-from mesosctl.errors import MesosctlError
 from mesosctl.inspection import spread
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import run_fault_checks
@@ -21,6 +16,7 @@ from mesosctl.inspection.check.deep_survey import gather_deeply
 from mesosctl.inspection.doctor import (
     client_ways,
     container_starts,
+    disconnected_frameworks,
     docker_restarts,
     empty_volumes,
     largest_volumes,
@@ -28,6 +24,7 @@ from mesosctl.inspection.doctor import (
     overdue_backup,
     silent_faults,
     stale_users,
+    stuck_apps,
     volume_findings,
     work_causes,
 )
@@ -39,7 +36,7 @@ from mesosctl.inspection.doctor.causes import (
 )
 from mesosctl.inspection.doctor.client_ways import ClientProbeResults
 from mesosctl.inspection.overload import OverloadedHost, find_overloaded
-from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict, probe_agents, should_be_offered
+from mesosctl.inspection.probes.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.proxy import proxy_causes, proxy_processes
 from mesosctl.inspection.proxy.installed_password import borrow_password, describe_missing_password
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
@@ -118,6 +115,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # belong to another cluster.
     if not mismatches:
         causes = lost_agents.explain_lost_hosts(cluster, status, causes)
+        causes = disconnected_frameworks.add_names(cluster, causes)
 
     # These faults leave an agent able to run a test task, so they are added to the causes only after the probes.
     silent_problems = [
@@ -177,8 +175,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # Report stuck apps only if nothing else is broken, because any other cause may be why the apps are stuck. A
     # certificate that expires soon has not broken anything yet.
     if all(cause.title == EXPIRES_SOON_TITLE for cause in causes):
-        withheld = list(work_causes.find_withheld_offers(run.facts, status, _find_unoffered_agents(cluster, status)))
-        causes += withheld or work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
+        causes += stuck_apps.find_causes(cluster, run.facts, status)
 
     # A restart of Docker explains only the apps that it has stopped, so it must not hide the stuck apps above.
     causes += docker_restarts.find_causes(run.facts, status.troubled_apps)
@@ -220,38 +217,6 @@ def examine(run: Run, *, probe: bool) -> Examination:
         warnings=[*warnings, *volumes.list_warnings()],
         overloaded=find_overloaded(run.facts),
     )
-
-
-def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
-    """Return the ids of the apps that cannot start because other tasks occupy the resources.
-
-    Marathon cannot tell this case from agents that are simply too small, because it sees only offers of free resources.
-    So the master is asked too.
-    """
-    waiting = {app.id for app in status.troubled_apps if app.cause == "resources"}
-    if not waiting:
-        return set()
-
-    try:
-        with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-            app_states, agents = workloads.read_states(apis.marathon), apis.master().agents()
-    except MesosctlError:
-        # The apps are still reported as waiting, only without this detail.
-        return set()
-    return {id for id in waiting & app_states.keys() if is_crowded_out(app_states[id], agents)}
-
-
-def _find_unoffered_agents(cluster: Cluster, status: ClusterStatus) -> list[str]:
-    """Return the names of the agents that have resources to spare, if an app waits because it gets no offers."""
-    if not any(app.cause == "no-offers" for app in status.troubled_apps):
-        return []
-
-    try:
-        with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-            agents = apis.master().agents()
-    except MesosctlError:
-        return []
-    return sorted(agent.hostname for agent in agents if should_be_offered(agent))
 
 
 def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:

@@ -139,7 +139,7 @@ def find_cut_off_agents(status: ClusterStatus, explained_hosts: Collection[str])
 
 
 def find_withheld_offers(
-    facts: Mapping[str, Facts], status: ClusterStatus, agents_with_room: Sequence[str]
+    facts: Mapping[str, Facts], apps: Iterable[Diagnosis], agents_with_room: Sequence[str]
 ) -> Iterator[Problem]:
     """Yield a cause if apps get no offers, although the agents with these names have resources to spare."""
     if not agents_with_room:
@@ -149,19 +149,21 @@ def find_withheld_offers(
     whitelists = {host.mesos.master.flags.get("whitelist", "*") for host in facts.values() if host.mesos.master}
     if whitelists - {"*"}:
         fix = f"list the agents under these names in the masters' whitelist, {min(whitelists - {'*'})}"
-    ids = tuple(app.id for app in status.troubled_apps if app.cause == "no-offers")
+    ids = tuple(app.id for app in apps if app.cause == "no-offers")
     evidence = printable(f"Marathon gets no offers for {list_some(ids, 'apps')}")
     yield Problem("offers-withheld", tuple(agents_with_room), evidence, fix, title=title, apps=ids)
 
 
-def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:
+def find_stuck_apps(
+    cluster: Cluster, troubled_apps: Iterable[Diagnosis], crowded_out: Collection[str] = ()
+) -> Iterator[Problem]:
     """Yield causes for correctly defined apps that cannot run. Apps with the same reason share a cause.
 
     The caller uses this function only if nothing else seems wrong with the cluster. `crowded_out` has the ids of the
     apps that lack resources only because other tasks are using those resources.
     """
     by_reason: dict[str, list[Diagnosis]] = {}
-    for app in status.troubled_apps:
+    for app in troubled_apps:
         if app.cause == "held":
             # "held" means that a mesosctl command keeps the app stopped. There is nothing to report here:
             # `find_held_apps_and_jobs` reports the apps that a restore holds, and other commands release their apps by

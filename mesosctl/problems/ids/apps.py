@@ -241,14 +241,16 @@ IDS = (
         meaning="An app cannot start, because other tasks have reserved the CPUs, memory or disk space that it needs. "
         "What counts is what the tasks ask for, not what they actually use.",
         advice="Add an agent, scale other apps down with `mesosctl app scale`, or lower `cpus` and `mem` in their "
-        "definitions.",
+        "definitions. If `mesosctl framework list` shows that another framework uses too much, give it a `limit` under "
+        "`frameworks` in the inventory.",
     ),
     declare(
         IdKind.CAUSE,
         "offers-withheld",
         meaning="An app cannot start, because the master offers Marathon nothing, although agents have free resources.",
-        advice="If the masters have the flag `whitelist`, list the agents in its file, under the names that "
-        "`mesosctl nodes` shows. Otherwise check whether a quota keeps the resources from Marathon's role.",
+        advice="`mesosctl framework list` shows whether another framework holds the offers, and whether Marathon's "
+        "role has a limit. If the masters have the flag `whitelist`, list the agents in its file, under the names that "
+        "`mesosctl nodes` shows.",
     ),
     declare(
         IdKind.CAUSE,

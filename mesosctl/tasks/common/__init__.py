@@ -62,7 +62,7 @@ def is_named_after_ssh_only_address(host: Host) -> bool:
 
 
 @once_per_cluster
-def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
+def zookeeper_url(cluster: DeclaredCluster, path: str, *, login: bool = True) -> str:
     """Return `zk://[user:password@]host:port,…/path` for the cluster's ZooKeeper servers, or "" if it has none."""
     servers = ",".join(
         endpoint(host.address, cluster.zookeeper.client_port) for host in cluster.with_role(Role.ZOOKEEPER)

@@ -88,8 +88,15 @@ class TestTail:
         ("executor", "path"),
         [
             ({"id": TASK, "directory": "/box"}, "/box/stdout"),
-            ({"id": "pod", "directory": "/box", "tasks": [{"id": TASK}]}, f"/box/tasks/{TASK}/stdout"),
-            ({"id": "pod", "directory": "/box", "completed_tasks": [{"id": TASK}]}, f"/box/tasks/{TASK}/stdout"),
+            ({"id": "custom", "directory": "/box", "tasks": [{"id": TASK}]}, "/box/stdout"),
+            (
+                {"id": "pod", "type": "DEFAULT", "directory": "/box", "tasks": [{"id": TASK}]},
+                f"/box/tasks/{TASK}/stdout",
+            ),
+            (
+                {"id": "pod", "type": "DEFAULT", "directory": "/box", "completed_tasks": [{"id": TASK}]},
+                f"/box/tasks/{TASK}/stdout",
+            ),
         ],
     )
     @pytest.mark.parametrize("group", ["executors", "completed_executors"])

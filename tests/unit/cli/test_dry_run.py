@@ -26,7 +26,7 @@ READS = {
     ),
     *("hosts list", "inventory", "keys show", "logs", "plan", "proxy show", "proxy test", "schema", "selinux show"),
     *("status", "validate", "verify", "lab list", "secret list", "user list", "volume list"),
-    *("alert test", "dev status", "nodes", "tasks"),
+    *("alert test", "dev status", "nodes", "tasks", "framework credentials", "framework list"),
     *("job history", "job list", "job logs", "job show"),
 }
 LOGINS = {"lab ssh", "ssh"}

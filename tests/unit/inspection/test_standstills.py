@@ -34,7 +34,10 @@ def status_from(document):
 
 
 def causes(status):
-    problems = [*work_causes.find_stuck_apps(CLUSTER, status), *work_causes.find_held_apps_and_jobs(status)]
+    problems = [
+        *work_causes.find_stuck_apps(CLUSTER, status.troubled_apps),
+        *work_causes.find_held_apps_and_jobs(status),
+    ]
     return [(problem.id, problem.apps) for problem in problems]
 
 

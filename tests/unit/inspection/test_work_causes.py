@@ -113,11 +113,10 @@ def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes)
 def test_agents_with_room_are_not_called_full_and_the_whitelist_is_named():
     master = ServiceConfiguration(flags={"whitelist": "file:///etc/agents"})
     facts = {"m1": replace(make_typical_facts("debian"), mesos=MesosFacts(master=master))}
-    status = status_with(waits("no-offers"))
-    [cause] = work_causes.find_withheld_offers(facts, status, ["a1"])
+    [cause] = work_causes.find_withheld_offers(facts, [waits("no-offers")], ["a1"])
     assert (cause.id, cause.hosts) == ("offers-withheld", ("a1",))
     assert cause.fix.endswith("whitelist, file:///etc/agents")
-    assert list(work_causes.find_withheld_offers(facts, status, [])) == []
+    assert list(work_causes.find_withheld_offers(facts, [waits("no-offers")], [])) == []
 
 
 @pytest.mark.parametrize(
@@ -136,7 +135,7 @@ def test_agents_with_room_are_not_called_full_and_the_whitelist_is_named():
     ],
 )
 def test_an_app_that_cannot_work_is_a_cause_unless_the_fault_is_its_own(app, cause):
-    assert [named.id for named in work_causes.find_stuck_apps(CLUSTER, status_with(app))] == ([cause] if cause else [])
+    assert [named.id for named in work_causes.find_stuck_apps(CLUSTER, [app])] == ([cause] if cause else [])
 
 
 def test_tasks_on_a_disconnected_agent_are_a_cause():
@@ -337,9 +336,9 @@ def test_the_node_exporter_has_the_certificates_and_all_disks():
 
 
 def test_an_app_that_other_tasks_crowd_out_is_not_blamed():
-    causes = work_causes.find_stuck_apps(CLUSTER, status_with(waits("resources")), crowded_out={"/db"})
+    causes = work_causes.find_stuck_apps(CLUSTER, [waits("resources")], crowded_out={"/db"})
     assert [cause.id for cause in causes] == ["full"]
-    assert not list(work_causes.find_stuck_apps(CLUSTER, status_with(waits("resources"))))
+    assert not list(work_causes.find_stuck_apps(CLUSTER, [waits("resources")]))
 
 
 def test_doctor_does_not_end_with_healthy_below_an_app_in_trouble():
@@ -363,7 +362,7 @@ def test_an_app_that_waits_for_a_lost_volume_makes_status_fail(monkeypatch, caus
 
 
 def test_the_advice_for_a_missing_volume_begins_with_the_least_destructive_way():
-    (cause,) = work_causes.find_stuck_apps(CLUSTER, status_with(waits("volume", "a1")))
+    (cause,) = work_causes.find_stuck_apps(CLUSTER, [waits("volume", "a1")])
     assert cause.fix.startswith("bring its host or disk back")
     assert [words[:2] for words in commands_in(cause.fix)] == [
         ["volume", "list"],

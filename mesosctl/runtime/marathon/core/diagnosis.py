@@ -529,7 +529,8 @@ class Diagnoser:
     def _find_obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
         """Return why none of the agents' offers fits the queued instance."""
         if not declined:
-            return Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
+            reasons = "all are full, drained or down, or the master gives their resources to another framework"
+            return Obstacle("no-offers", f"no agent offers resources: {reasons}")
         spec = self._definition(instance)
         return find_obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
 
