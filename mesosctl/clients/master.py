@@ -73,8 +73,8 @@ class Agent:
     """The leading master's region: "" if it has none, and None if it is unknown."""
     unclaimed: Mapping[str, float] = field(default_factory=dict, compare=False)
     """The scalar resources that are certainly not used, reserved, or on offer to a framework."""
-    roles: frozenset[str] = field(default=frozenset(), compare=False)
-    """The roles for which some of its resources are reserved."""
+    reserved: Mapping[str, Mapping[str, float]] = field(default_factory=dict, compare=False)
+    """The scalar resources that are reserved for each role, whether or not they are in use."""
 
     def value_of(self, name: str) -> str | None:
         """Return this agent's value of a field in a Marathon constraint, or None if the agent has no such value.
@@ -152,9 +152,6 @@ class RoleLimit:
     role: str
     limit: Mapping[str, float]
     consumed: Mapping[str, float]
-
-    def applies_to(self, framework_roles: Sequence[str]) -> bool:
-        return any(f"{role}/".startswith(f"{self.role}/") for role in framework_roles)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -437,6 +434,11 @@ def _require_success(answer: HttpAnswer, request: str, fix: str = _MISSING_PASSW
     raise MesosctlError(f"the master refuses {request}: {reason}", fix=fix if answer.status == 401 else None)
 
 
+def includes_any(role: str, roles: Sequence[str]) -> bool:
+    """Return whether one of `roles` is `role` or a subrole of it, and so shares its limit and its reservations."""
+    return any(f"{other}/".startswith(f"{role}/") for other in roles)
+
+
 def find_agent_of_host(host: Host, agents: Sequence[Agent]) -> Agent | None:
     """Return the agent that runs on a host, or None."""
     # After a host's agent has got a new id, the master lists both the old and the new agent for a while. Prefer the
@@ -476,7 +478,7 @@ def parse_agent(document: Json, *, master_region: str | None = None) -> Agent:
         ports=_parse_port_ranges(total.get("ports", "")) if total else None,
         taken_ports=_collect_ports(held),
         master_region=master_region,
-        roles=frozenset(document.get("reserved_resources") or ()),
+        reserved={role: _pick_scalars(part) for role, part in (document.get("reserved_resources") or {}).items()},
         unclaimed={name: unreserved.get(name, 0) - used.get(name, 0) - offered.get(name, 0) for name in SCALARS},
     )
 

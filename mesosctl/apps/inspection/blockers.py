@@ -17,7 +17,7 @@ from mesosctl.apps.inspection.frameworks import (
     sum_offers,
 )
 from mesosctl.clients import requirements
-from mesosctl.clients.master import Agent, Framework, HeldOffer, Master, RoleLimit
+from mesosctl.clients.master import Agent, Framework, HeldOffer, Master, RoleLimit, includes_any
 from mesosctl.clients.placement import Room, list_placed_agents, predict_fits
 from mesosctl.clients.state import AppState
 from mesosctl.support.frozen import frozen
@@ -35,7 +35,7 @@ class Blocker:
     reason: str
     fix: str
     is_full: bool = False
-    """Whether the resources are in use. Otherwise they are idle, but Marathon cannot get them."""
+    """Whether the resources are in use or reserved. Otherwise they are idle, but Marathon cannot get them."""
 
 
 def lacks_resources(app: AppState) -> bool:
@@ -66,17 +66,34 @@ class Sharing:
         self._frameworks = frameworks
         self._others = [framework for framework in frameworks if framework is not marathon]
         self._agents = agents
-        self._limits = [limit for limit in limits if limit.applies_to(marathon.roles)]
+        self._limits = [limit for limit in limits if includes_any(limit.role, marathon.roles)]
 
-        self._offers: dict[str, list[HeldOffer]] = defaultdict(list)
-        """The other frameworks' offers, by agent id."""
-        self._task_amounts: dict[str, list[Mapping[str, float]]] = defaultdict(list)
-        """The resources of each task of the other frameworks, by agent id."""
+        offers: dict[str, list[HeldOffer]] = defaultdict(list)
+        task_amounts: dict[str, list[Mapping[str, float]]] = defaultdict(list)
         for framework in self._others:
             for offer in framework.offers:
-                self._offers[offer.agent_id].append(offer)
+                offers[offer.agent_id].append(offer)
             for task in framework.tasks:
-                self._task_amounts[task.agent_id].append(task.resources)
+                task_amounts[task.agent_id].append(task.resources)
+
+        # What each agent would have for Marathon without the others' tasks, and what it has beside their reservations
+        # and beside their offers.
+        self._without_tasks: dict[str, Room] = {}
+        self._unreserved: dict[str, Room] = {}
+        self._unoffered: dict[str, Room] = {}
+        for agent in agents:
+            free, used = Room.from_free(agent), sum_amounts(task_amounts[agent.id])
+            self._without_tasks[agent.id] = replace(free, amounts=sum_amounts([agent.free, used]))
+
+            # The others' tasks may be using those reservations, so only the excess is certainly idle.
+            reserved = sum_amounts(self._select_foreign_reservations(agent).values())
+            self._unreserved[agent.id] = free.subtract_amounts(
+                {name: max(0, reserved[name] - used[name]) for name in used}
+            )
+
+            offered_ports = chain.from_iterable(offer.ports for offer in offers[agent.id])
+            unoffered = free.subtract_amounts(sum_amounts(offer.resources for offer in offers[agent.id]))
+            self._unoffered[agent.id] = replace(unoffered, taken_ports=free.taken_ports.union(*offered_ports))
 
     def find_blocker(self, app: AppState) -> Blocker | None:
         """Return what keeps one more instance from starting, or None if it would not fit without the others either."""
@@ -86,28 +103,23 @@ class Sharing:
         def select_fitting(agents: Sequence[Agent], get_room: Callable[[Agent], Room]) -> list[Agent]:
             return [fit.agent for fit in predict_fits(app, agents, placed, get_room) if fit.fits]
 
-        suitable = select_fitting(in_service, self._compute_room_without_others)
-        if not suitable:
+        if not (suitable := select_fitting(in_service, lambda agent: self._without_tasks[agent.id])):
             return None
         if blocker := self._blame_limit(app):
             return blocker
-
-        with_room = select_fitting(suitable, Room.from_free)
-        if not with_room:
+        if not (with_room := select_fitting(suitable, Room.from_free)):
             return self._blame_tasks({agent.id for agent in suitable})
-        if not select_fitting(with_room, self._compute_unoffered_room):
-            return self._blame_offers({agent.id for agent in with_room})
+        if not (usable := select_fitting(with_room, lambda agent: self._unreserved[agent.id])):
+            return self._blame_reservations(with_room)
+        if not select_fitting(usable, lambda agent: self._unoffered[agent.id]):
+            return self._blame_offers({agent.id for agent in usable})
         return None
 
-    def _compute_room_without_others(self, agent: Agent) -> Room:
-        amounts = sum_amounts([agent.free, *self._task_amounts[agent.id]])
-        return replace(Room.from_free(agent), amounts=amounts)
-
-    def _compute_unoffered_room(self, agent: Agent) -> Room:
-        offers = self._offers[agent.id]
-        room = Room.from_free(agent).subtract_amounts(sum_amounts(offer.resources for offer in offers))
-        offered_ports = chain.from_iterable(offer.ports for offer in offers)
-        return replace(room, taken_ports=room.taken_ports.union(*offered_ports))
+    def _select_foreign_reservations(self, agent: Agent) -> dict[str, Mapping[str, float]]:
+        """Return an agent's reservations that Marathon cannot use, by role."""
+        return {
+            role: amounts for role, amounts in agent.reserved.items() if not includes_any(role, self._marathon.roles)
+        }
 
     def _blame_limit(self, app: AppState) -> Blocker | None:
         needed = requirements.sum_resources_with_volumes(app)
@@ -135,6 +147,19 @@ class Sharing:
             fix="wait for those tasks to end, add an agent, or stop them with "
             f"`mesosctl framework remove {choose_reference(users[0], self._frameworks)}`. "
             "A `limit` under `frameworks` in the inventory keeps room for apps",
+            is_full=True,
+        )
+
+    def _blame_reservations(self, agents: Sequence[Agent]) -> Blocker:
+        by_agent = list(map(self._select_foreign_reservations, agents))
+        reservations = [
+            f"the role {role} has reserved {describe_use(sum_amounts(part.get(role, {}) for part in by_agent))}"
+            for role in sorted(set().union(*by_agent))
+        ]
+        return Blocker(
+            title="other roles have reserved the free resources",
+            reason=list_some(reservations, "roles"),
+            fix="add an agent, or let the role's framework release them; `mesosctl framework list` shows which it is",
             is_full=True,
         )
 

@@ -4,7 +4,7 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 
 from mesosctl.clients.apis import ClusterApis
-from mesosctl.clients.master import SCALARS, Framework, RoleLimit
+from mesosctl.clients.master import SCALARS, Framework, RoleLimit, includes_any
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.support.frozen import frozen
 from mesosctl.support.refused_logins import raise_if_refused
@@ -52,7 +52,7 @@ def list_frameworks(connection: ClusterConnection) -> list[FrameworkOverview]:
             tasks=len(framework.tasks),
             used=sum_amounts([framework.used]),
             offered=sum_offers(framework),
-            limits=[limit for limit in limits if limit.applies_to(framework.roles)],
+            limits=[limit for limit in limits if includes_any(limit.role, framework.roles)],
         )
         for framework in frameworks
     ]

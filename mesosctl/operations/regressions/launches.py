@@ -96,7 +96,7 @@ def _check_accepted_roles(marathon_flags: Mapping[str, str], agents: Sequence[Ag
     The test app would show this too, but it is left out if Marathon has no apps, or keeps its settings.
     """
     accepted = marathon_flags.get("default_accepted_resource_roles") or "*"
-    available = {"*"}.union(*(agent.roles for agent in agents))
+    available = {"*"}.union(*(agent.reserved for agent in agents))
     if available.isdisjoint(role.strip() for role in accepted.split(",")):
         return f"accepts only resources that are reserved for {accepted}, and no agent has any"
     return ""

@@ -40,6 +40,7 @@ class FakeCluster:
         self.frameworks: list[Json] = []
         self.ended_tasks: list[Json] = []
         self.quotas: dict[str, Json] = {}
+        self.reserved: dict[str, Json] = {}
         self.removed: list[str] = []
         self.app: Json = {"id": "/web", "cpus": 1, "mem": 64, "instances": 1, "portDefinitions": [{"port": 0}]}
         self.reason = "no-offers"
@@ -79,6 +80,7 @@ class FakeCluster:
         used_cpus = sum(framework["used_resources"]["cpus"] for framework in self.frameworks)
         agent = {"id": "S1", "hostname": "a1", "pid": f"slave(1)@{urlsplit(self.url).netloc}"}
         agent |= {"resources": {"cpus": 4, "mem": 1000, "ports": PORTS}, "used_resources": {"cpus": used_cpus}}
+        agent["reserved_resources"] = self.reserved
         sandboxes = [
             {"id": task["framework_id"], "executors": [{"id": task["id"], "directory": f"/{task['framework_id']}"}]}
             for task in tasks
@@ -222,6 +224,12 @@ class TestWaitingApp:
             assert "`mesosctl framework remove b`" in shown
             assert "idle" not in shown
 
+    def test_names_the_role_that_has_reserved_the_room(self, cluster: FakeCluster) -> None:
+        cluster.add("b", role="db", offer={"cpus": 3.5})
+        cluster.reserved = {"db": {"cpus": 3.5, "mem": 100}, "marathon": {"cpus": 0.5}}
+        [cause] = find_causes(cluster)
+        assert (cause.id, cause.text) == ("full", "/web cannot start: the role db has reserved 3.5 CPUs, 100 MB")
+
     def test_names_marathons_limit(self, cluster: FakeCluster) -> None:
         cluster.quotas = {"marathon": {"limit": {"cpus": 2, "mem": 5000}, "consumed": {"cpus": 1.5}}}
         assert "marathon is limited to 2 CPUs, and already has 1.5 CPUs" in cluster.run("app", "show", "web")
@@ -231,6 +239,7 @@ class TestWaitingApp:
     def test_blames_nobody_who_makes_no_difference(self, cluster: FakeCluster, app: Json) -> None:
         cluster.add("b", cpus=3, offer={"cpus": 0.5})
         cluster.quotas = {"other": {"limit": {"cpus": 0}}, "marathon": {"limit": {"cpus": 0.5}}}
+        cluster.reserved = {"b": {"cpus": 3}, "marathon": {"cpus": 1}}
         cluster.app |= app
         cluster.reason = "resources"
         assert "1 waiting: no luck" in cluster.run("app", "show", "web")
