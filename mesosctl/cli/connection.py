@@ -55,12 +55,12 @@ def open_host_session(
 
     `connection` may have loaded the inventory without resolving its secrets, such as SSH passwords. If `needs_ssh` is
     true, the session gets the inventory's path and loads the file again, this time with the secrets. If `uses_proxy` is
-    false, the command does not use the HTTP proxy, so the proxy's password need not be available.
+    false, the command configures no host, so it needs neither the proxy's password nor the secrets that hosts get.
 
     Raises UsageError if there is no inventory.
     """
     cluster = connection.require_inventory()
-    session = Session(cluster.path if needs_ssh else cluster, options, uses_proxy=uses_proxy)
+    session = Session(cluster.path if needs_ssh else cluster, options, uses_proxy=uses_proxy, copies_secrets=uses_proxy)
     session.context = replace(session.context, open_apis=connection.make_apis_factory())
     return session
 

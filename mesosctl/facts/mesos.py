@@ -16,6 +16,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.model.secret_keys import KEY, SecretKeys, merge_keys
 from mesosctl.model.users import Users, parse_users
+from mesosctl.shared.framework_accounts import ACCOUNT_PREFIX
 from mesosctl.support.frozen import frozen
 
 CONTAINER_TESTED = "/var/lib/mesosctl/container-tested"
@@ -103,6 +104,10 @@ class MesosFacts:
     marathon_login_home: str = ""
     """The folder in which Marathon is installed, if its file of credentials has a password for its API."""
     logins: LoginFacts = LoginFacts()
+    principals: frozenset[str] = frozenset()
+    """The principals in the master's file of credentials."""
+    framework_accounts: tuple[str, ...] = ()
+    """The Unix accounts of present and former `frameworks`."""
     users: Users = ()
     """The host's copy of the user accounts for the cluster's APIs."""
     secret_keys: SecretKeys = field(default=(), repr=False)
@@ -193,6 +198,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/mesos.sh` reads."""
     return {
         "mesos_prefix": cluster.mesos.prefix,
+        "mesos_account_prefix": ACCOUNT_PREFIX,
         "mesos_master_dir": cluster.mesos.master.work_dir,
         "mesos_flags": "|".join(MESOS_FLAGS),
         "marathon_unit": "/etc/systemd/system/marathon.service",
@@ -220,6 +226,8 @@ def read(answer: PrintedValues) -> MesosFacts:
         marathon_login_home=answer.first("marathon_login_home"),
         # The script prints the names of the `LoginFacts` fields that are true, such as `uses_own`.
         logins=LoginFacts(**dict.fromkeys(answer.all("mesos_login"), True)),
+        principals=frozenset(answer.all("mesos_principal")),
+        framework_accounts=tuple(answer.all("mesos_framework_account")),
         users=_parse_user_list(answer),
         secret_keys=merge_keys(filter(KEY.fullmatch, answer.all("mesos_secret_key"))),
         data=frozenset(answer.all("mesos_data")),

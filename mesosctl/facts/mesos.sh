@@ -232,6 +232,15 @@ if [ -f "$_from/credentials" ] || [ -f "$_from/credential" ]; then
 			esac
 		done
 fi
+if [ -r "$_from/credentials" ]; then
+	while read -r _key _line; do
+		_line=${_line#\"}
+		[ "$_key" != '"principal":' ] || tell mesos_principal "${_line%\",}"
+	done <"$_from/credentials"
+fi
+while IFS=: read -r _key _line; do
+	case $_key in "$mesos_account_prefix"*) tell mesos_framework_account "$_key" ;; esac
+done </etc/passwd
 if [ -r "$_from/users.json" ] && read -r _line <"$_from/users.json"; then tell mesos_users "$_line"; fi
 if [ -r "$_from/secret-keys" ]; then
 	while read -r _line || [ -n "$_line" ]; do tell mesos_secret_key "$_line"; done <"$_from/secret-keys"

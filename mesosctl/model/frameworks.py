@@ -8,10 +8,9 @@ from mesosctl.settings.kinds import ListOf, MapOf, Number, Text
 from mesosctl.settings.references import COPIED_SECRET
 from mesosctl.settings.section import Section
 from mesosctl.settings.values import Secret
+from mesosctl.shared.framework_accounts import ACCOUNT_PREFIX
 from mesosctl.support.frozen import frozen
 
-ACCOUNT_PREFIX = "mesos-fw-"
-"""With a framework's name, this gives the name of its own Unix account."""
 # An account's name has at most 32 characters.
 _NAME = Text("a name of small letters, digits, `_` and `-`, 23 at most", r"[a-z0-9][a-z0-9_-]{0,22}")
 # Only top-level roles can have a quota.

@@ -11,7 +11,7 @@ from mesosctl.settings.cautions import Caution, is_added, is_changed, is_lowered
 from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import FlagValue
 from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, Text, one_of
-from mesosctl.settings.references import SECRET
+from mesosctl.settings.references import COPIED_SECRET
 from mesosctl.settings.section import Section
 from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
@@ -131,7 +131,7 @@ class Authentication:
     credentials: Mapping[str, Secret] = field(
         hash=False,
         metadata=inventory_key(
-            MapOf(form.PRINCIPAL, SECRET, "a mapping of principals to secrets"),
+            MapOf(form.PRINCIPAL, COPIED_SECRET, "a mapping of principals to secrets"),
             "The password of each principal, which is Mesos' word for the user name of an operator, a framework or an "
             "agent.",
             example="{operator: env:OPERATOR_SECRET, agent: env:AGENT_SECRET, marathon: env:MARATHON_SECRET}",

@@ -72,7 +72,7 @@ command_() {
 	fi
 
 	notify "$1" "$4"
-	if is_dry_run; then say "$1" pending; return; fi
+	if is_dry_run; then notes "$1" "$_out"; say "$1" pending; return; fi
 	apply_command "$@"
 }
 

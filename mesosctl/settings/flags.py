@@ -22,6 +22,7 @@ from mesosctl.settings.problem import find_closest_match
 OWNED_MASTER = {
     "cluster": "mesos.cluster",
     "limits": "mesos.master.limits",
+    "confined_frameworks": "frameworks",
     "log_dir": "mesos.log_dir",
     "port": "mesos.master.port",
     "quorum": "mesos.quorum",

@@ -25,6 +25,7 @@ from mesosctl.settings.resource_names import find_intended_resource
 from mesosctl.settings.values import ProxyUrl
 from mesosctl.support.text import NotUtf8Error, read_text
 lazy from mesosctl.shared import client_tls
+lazy from mesosctl.shared.acls import parse_acls
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
 _HOSTNAME = rf"{_LABEL}(?:\.{_LABEL})*"
@@ -361,6 +362,19 @@ class FileContent(_File):
         return content
 
 
+class _AclFile(FileContent):
+    """Also refuses rules with which our masters would not start, and which Apache's would ignore."""
+
+    def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
+        content = super()._read_file(file, mark, reader)
+        if isinstance(content, str):
+            try:
+                parse_acls(content)
+            except ValueError as error:
+                reader.refuse(mark, f"{file}: {error}", expected="rules in the format of Mesos' flag --acls")
+        return content
+
+
 def _is_der(file: Path) -> bool:
     """Whether a file begins like a binary certificate: with an ASN.1 sequence whose length takes two bytes."""
     if not os.path.isfile(file):
@@ -554,7 +568,7 @@ class AttributeValue(ScalarKind):
 PROXY_ADDRESS = ProxyAddressKind()
 FILE = FilePath()
 BUNDLE = BundleFile()
-ACLS = FileContent("access control lists of Mesos, a JSON object", _check_json_object)
+ACLS = _AclFile("access control lists of Mesos, a JSON object", _check_json_object)
 AUTHORITIES = FileContent("certificates as PEM", extract_certificates)
 CERTIFICATES = FileContent("certificates as PEM", check_certificates)
 HOSTS_FILE = Text("a path on this machine, with {host} for the host's name", r".*\S.*")

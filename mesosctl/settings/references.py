@@ -139,7 +139,7 @@ class ProxyPasswordKind(SecretKind):
 
 
 class CopiedSecretKind(SecretKind):
-    """A secret that mesosctl only copies to hosts, and never uses itself. It may be missing for `mesosctl verify`."""
+    """A secret that mesosctl copies to hosts. It may be missing for commands that configure no host."""
 
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_secrets and reader.copies_secrets

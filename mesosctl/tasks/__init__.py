@@ -88,7 +88,7 @@ STAGES: tuple[Stage, ...] = (
     Stage(
         "configure",
         "Configuration of ZooKeeper, Mesos and Marathon",
-        ("identity", "zookeeper", "mesos", "mesos_service", "marathon"),
+        ("identity", "zookeeper", "new_roles", "mesos", "mesos_service", "marathon"),
     ),
     Stage("zookeeper", "The ZooKeeper ensemble", ("zookeeper_service",), quorum_role=Role.ZOOKEEPER),
     Stage("masters", "The masters", ("mesos_master_service",), quorum_role=Role.MASTER),
@@ -97,7 +97,7 @@ STAGES: tuple[Stage, ...] = (
     Stage("marathons", "Marathon", ("marathon_service",), rolling_role=Role.MARATHON),
     Stage("ingress", "The ingress", ("ingress_service",), rolling_role=Role.INGRESS),
     Stage("monitoring", "Monitoring", ("monitoring_service",)),
-    Stage("cleanup", "Obsolete firewall rules", ("firewall_cleanup",)),
+    Stage("cleanup", "Frameworks' limits, and obsolete firewall rules", ("quotas", "firewall_cleanup")),
 )
 COMPONENT_NAMES = tuple(name for stage in STAGES for name in stage.components)
 
@@ -133,7 +133,9 @@ MODULES = {
     "monitoring_service": "monitoring.service",
     "names_service": "names.service",
     "needrestart": "system.needrestart",
+    "new_roles": "mesos.new_roles",
     "proxy": "proxy.configuration",
+    "quotas": "mesos.quotas",
     "socat": "proxy.tools.socat",
     "ssh_keys": "ssh.keys",
     "task_ports": "firewall.task_port_filter",

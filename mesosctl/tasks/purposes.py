@@ -85,6 +85,7 @@ PURPOSE_BY_COMPONENT = {
         Topic.CLUSTER, "record which cluster the host belongs to", "delete the host's membership", brief=UNMENTIONED
     ),
     "zookeeper": _ZOOKEEPER,
+    "new_roles": MESOS_FILE,
     "mesos": _MESOS,
     "mesos_service": _MESOS,
     "marathon": _MARATHON,
@@ -96,6 +97,7 @@ PURPOSE_BY_COMPONENT = {
     "marathon_service": _MARATHON,
     "ingress_service": _describe_configuration("the ingress"),
     "monitoring_service": _describe_configuration("monitoring"),
+    "quotas": Purpose(Topic.CLUSTER, "set the limits and weights of frameworks"),
     "firewall_cleanup": _FIREWALL,
 }
 

@@ -79,7 +79,10 @@ def _find_missing_references(cluster: Cluster) -> list[str]:
     This covers only secrets that are copied into files on the hosts, such as the passwords of Docker registries. A
     missing proxy password is handled by `_FileSelector`.
     """
+    authentication = cluster.mesos.authentication
     copied_secrets = [
+        *(authentication.credentials.values() if authentication else ()),
+        *(framework.secret for framework in cluster.frameworks.values() if framework.secret),
         *(login.password for login in cluster.docker.logins.values()),
         *cluster.settings(Monitoring).secrets,
         *cluster.settings(Ingress).certificates,

@@ -62,7 +62,7 @@ def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     Example:
       mesosctl keys push --ask-password
     """
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     return session.perform(PushKeys(), ReportView(session), yes=True, dry_run=dry_run)
 
 
@@ -82,7 +82,7 @@ def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     Example:
       mesosctl keys rotate --dry-run
     """
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     return session.perform(RotateKeys(), KeyRotationView(session, inventory), yes=True, dry_run=dry_run)
 
 
@@ -141,7 +141,7 @@ def revoke(inventory: Path, operator: str | None, dry_run: bool, yes: bool, opti
       mesosctl keys revoke
       mesosctl keys revoke --operator alice.pub
     """
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     if operator:
         return session.perform(RevokeOperator(operator), ReportView(session), yes=True, dry_run=dry_run)
     return session.perform(RevokeKeys(), ReportView(session), yes=yes, dry_run=dry_run)

@@ -99,7 +99,7 @@ def add(
     """
     chosen_password = _read_password() if password_stdin else None
     operation = AddUser(name=name, level=level, groups=groups, given_password=chosen_password, may_replace=replace)
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     view = AddUserView(session, generated_password=None if password_stdin else operation.password)
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
@@ -172,7 +172,7 @@ def remove(name: str, inventory: Path, dry_run: bool, yes: bool, options: RunOpt
     Example:
       mesosctl user remove alice
     """
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     return session.perform(RemoveUser(name), RemoveUserView(session, yes), yes=yes, dry_run=dry_run)
 
 
@@ -205,7 +205,7 @@ class RemoveUserView(UserView):
 @host_options
 def list_(inventory: Path, options: RunOptions) -> ExitCode:
     """List the users, including those added from other machines."""
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     users = [account for account in fetch_current_users(session.context) if account.is_active]
 
     if users:

@@ -89,7 +89,9 @@ def audit(
     entries = list(read_runs(cluster))
     code = ExitCode.OK
     if everyone:
-        entries, code = _add_runs_from_hosts(entries, Session(inventory, options, uses_proxy=False))
+        entries, code = _add_runs_from_hosts(
+            entries, Session(inventory, options, uses_proxy=False, copies_secrets=False)
+        )
 
     needs_requests = bool(requests or login)
     is_table = options.output == "text" and not run_id
@@ -153,7 +155,7 @@ def _fetch_requests(
     a warning and returns no requests.
     """
     try:
-        with Session(inventory, options, uses_proxy=False).run("audit") as host_query:
+        with Session(inventory, options, uses_proxy=False, copies_secrets=False).run("audit") as host_query:
             requests = collect_requests(host_query, count=count, login=login)
     except MesosctlError as error:
         if required:

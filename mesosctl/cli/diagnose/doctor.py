@@ -66,7 +66,7 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
       mesosctl doctor
       mesosctl doctor --no-probe
     """
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     # Learn what was changed from other operators' machines, so that the diagnosis uses the current settings.
     session.catch_up()
     with session.run("doctor") as run:

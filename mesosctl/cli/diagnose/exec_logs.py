@@ -97,7 +97,7 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
       mesosctl exec --limit agent -- uname -r
     """
     command_line = command[0] if len(command) == 1 else shlex.join(command)
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     if dry_run:
         hosts = host_list((host.name for host in session.limit.hosts), _HOST_LIST_WIDTH)
         return show_would_change(f"run as root on {hosts}: {printable_line(command_line)}", options.output)
@@ -200,7 +200,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     """
     selected_service = log.find_component(service)
     start = None if since is None else log.parse_since(since)
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     prefixes = _make_host_prefixes(session)
 
     def show(entry: LogLine) -> None:

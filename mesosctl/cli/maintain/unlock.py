@@ -50,7 +50,7 @@ def unlock(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...],
     Example:
       mesosctl unlock --dry-run
     """
-    session = Session(inventory, options, uses_proxy=False)
+    session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
     return session.perform(Unlock(), UnlockView(session), yes=yes, dry_run=dry_run, accepted=accepted)
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from functools import partial
 
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
@@ -14,7 +15,11 @@ from mesosctl.operations.parts.services import find_not_installed, make_start_st
 from mesosctl.operations.preconditions import require_no_disaster
 from mesosctl.operations.setup import first_container
 from mesosctl.resources.types import Resource
+from mesosctl.tasks import Effect, Stage, resources_of
+from mesosctl.tasks.mesos import quotas
 from mesosctl.tasks.safety_checks import authority
+
+_QUOTAS = Stage("quotas", quotas.TITLE, ("quotas",))
 
 
 class StartCluster(Operation[Plan, Outcome]):
@@ -34,7 +39,13 @@ class StartCluster(Operation[Plan, Outcome]):
         # These hosts still have certificates from before the CA was replaced, for example because a VM was reverted to
         # a snapshot. Their services would never become ready.
         outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
-        return plan_steps(context, [_skip_hosts(step, outdated_hosts) for step in make_start_steps()], question="")
+        steps = make_start_steps()
+        had_frameworks = any(quotas.ROLES_FILE in facts.ownership.paths for facts in context.facts.values())
+        if context.cluster.frameworks or had_frameworks:
+            # The limits must be in force before the agents offer anything.
+            position = next(index for index, step in enumerate(steps) if step.stage.name == "masters")
+            steps.insert(position + 1, Step(_QUOTAS, partial(resources_of, _QUOTAS), Effect.START))
+        return plan_steps(context, [_skip_hosts(step, outdated_hosts) for step in steps], question="")
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         # If all hosts are selected, refuse to start a cluster whose ZooKeeper has lost its data or its quorum.

@@ -12,11 +12,12 @@ from collections.abc import Iterable
 from mesosctl.runtime.agent.checkpoint import is_file_name
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, UnusableVolume
 from mesosctl.runtime.agent.volumes import is_volume, persistence_id, volume_key
-from mesosctl.runtime.authorization import Acls, Permit, users_of_task
+from mesosctl.runtime.authorization import Permit, users_of_task
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.task_fields import describe_unsupported_field, place_of
+from mesosctl.shared.acls import Acls
 
 
 def explain_unsupported_executor(executor: ExecutorInfo) -> str | None:

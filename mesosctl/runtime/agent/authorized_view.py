@@ -13,13 +13,14 @@ from copy import copy
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested.containers import root_of
 from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, TaskRecord, app_of
-from mesosctl.runtime.authorization import Acls, Permit
+from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.http.authentication import Principal
 from mesosctl.runtime.process.user import is_root
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.shared.acls import Acls
 
 _VIEW_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
@@ -141,8 +142,8 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
     """Raise Refusal (403) if an executor would gain rights on the host by launching this container as `user`.
 
     An executor may launch containers as its own user, or as the user of one of its tasks. An executor that runs as root
-    may choose any user. Any other choice needs permission from the ACLs: they must have rules for the action
-    `run_tasks`, and must allow the framework to run tasks as `user`.
+    may choose any user. Any other choice needs a rule for the action `run_tasks` that allows it to this framework.
+    Permissive ACLs are not enough.
     """
     framework_and_executor = agent.registry.find_container(root_of(container_id).value)
     if framework_and_executor is None or container_id.parent is None:
@@ -154,8 +155,7 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
     own_users = {executor.user, *map(executor.user_of, executor.tasks())}
     if not user or user in own_users or is_root(executor.user):
         return
-    is_allowed = acls and "run_tasks" in acls.rules and acls.allows("run_tasks", framework.info.principal, user)
-    if not is_allowed:
+    if not (acls and acls.decide("run_tasks", framework.info.principal, user)):
         raise Refusal(403, f"Not authorized to launch as user '{user}'")
 
 

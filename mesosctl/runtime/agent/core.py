@@ -42,7 +42,6 @@ from mesosctl.runtime.agent.recovery import RecoveredState, restore_registry
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.agent.volumes import is_volume, volume_key, without_volumes
 from mesosctl.runtime.agent_protocol import TERMINAL
-from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.protocol import executor as api
 from mesosctl.runtime.protocol.basics import AgentID, ContainerID, FrameworkID, Labels, TaskID
@@ -52,6 +51,7 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources, enlarge_to_cover, strip_claims
 from mesosctl.runtime.version import VERSION
+from mesosctl.shared.acls import Acls
 from mesosctl.shared.durations import format_mesos_duration
 
 log = logging.getLogger(__name__)

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.flags.agent_ignored import IGNORED_FLAGS, IGNORED_ISOLATORS
 from mesosctl.runtime.flags.base import IgnoredFlag, flag, optional, required_flag
 from mesosctl.runtime.flags.kinds import (
@@ -28,6 +27,8 @@ from mesosctl.runtime.flags.kinds import (
 )
 from mesosctl.runtime.flags.mesos import MesosFlags
 from mesosctl.runtime.protocol.basics import DomainInfo
+from mesosctl.shared.acls import Acls
+from mesosctl.shared.framework_accounts import ACCOUNT_PREFIX
 
 
 class AgentFlags(MesosFlags):
@@ -194,11 +195,12 @@ class AgentFlags(MesosFlags):
         The flag `confined_users` lists the accounts to confine. The list may also cover the accounts that are created
         for Marathon's app groups. The names of those accounts begin with the value of the flag `group_users` and a
         dash. For example, if `group_users` is `app` and `confined_users` contains `app`, then the account `app-shop` is
-        confined.
+        confined. Any list covers the frameworks' own accounts, so that a new framework needs no restart of the agents.
         """
         confined_names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
         is_group_account = self.group_users in confined_names and (user or "").startswith(f"{self.group_users}-")
-        return user in confined_names or is_group_account
+        is_framework_account = bool(confined_names) and (user or "").startswith(ACCOUNT_PREFIX)
+        return user in confined_names or is_group_account or is_framework_account
 
     @property
     def log_files(self) -> int:

@@ -12,9 +12,9 @@ from typing import Generic, TypeVar
 
 import msgspec
 
-from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.runtime.protocol.codec import decode, encode
+from mesosctl.shared.acls import Acls, parse_acls
 from mesosctl.shared.durations import format_mesos_duration, parse_mesos_duration
 from mesosctl.shared.limits import InputLimit, ServerLimits, parse_limits
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.flags.base import (
     ZK_LOGINS_HELP,
     IgnoredFlag,
@@ -34,6 +33,7 @@ from mesosctl.runtime.flags.kinds import (
 )
 from mesosctl.runtime.flags.mesos import COMMON_IGNORED_FLAGS, NO_MODULES_REASON, MesosFlags
 from mesosctl.runtime.protocol.basics import DomainInfo
+from mesosctl.shared.acls import Acls
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.master_limits import MASTER_LIMITS
 
@@ -117,6 +117,9 @@ class MasterFlags(MesosFlags):
         SWITCH, "false", "Require a credential to change the cluster or use the operator API."
     )
     cluster: str | None = optional(TEXT, "Display name of the cluster.")
+    confined_frameworks: str | None = optional(
+        TEXT, "Principals whose executors, images and mounts must also obey the ACL run_tasks, separated by commas."
+    )
     credentials: str | None = optional(
         PATH, "File with the credentials of frameworks, agents and operators: JSON, or a line 'principal secret' each."
     )

@@ -19,7 +19,7 @@ from typing import Protocol
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from mesosctl.runtime.authorization import ANYTHING, Acls, Permit
+from mesosctl.runtime.authorization import ANYTHING, Permit
 from mesosctl.runtime.http import delegation
 from mesosctl.runtime.http.answers import text_response
 from mesosctl.runtime.http.audit import amend_audit_entry, set_audit_user
@@ -28,6 +28,7 @@ from mesosctl.runtime.http.logins import Logins, set_login
 from mesosctl.runtime.http.public import PUBLIC
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.rights import READ_ONLY_ROUTES, may_use
+from mesosctl.shared.acls import Acls
 from mesosctl.shared.logins import LoginEntry
 
 log = logging.getLogger(__name__)

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.authorization import users_of_task
+from mesosctl.runtime.master.confinement import confine_task, list_root_features, user_of_executor
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.operations import Operations
 from mesosctl.runtime.master.records import (
@@ -124,6 +125,8 @@ class OfferAcceptor:
         if task.executor and task.executor.framework_id is None:
             executor = replace(task.executor, framework_id=framework.framework_id)
             task = replace(task, executor=executor)
+        if self._is_confined(framework):
+            task = confine_task(task, framework.info)
 
         copies = self._find_extra_shared_copies([task], left)
         if problem := validate_task(task, framework, agent, left + copies):
@@ -195,8 +198,18 @@ class OfferAcceptor:
         None.
         """
         permit = self._state.make_permit(framework.info)
-        refused = [user for user in users_of_task(task, framework.info) if not permit.allows("run_tasks", user)]
-        return f"Not authorized to launch as user '{refused[0]}'" if refused else None
+        users, features = users_of_task(task, framework.info), []
+        if self._is_confined(framework):
+            users += [user_of_executor(task.executor, framework.info)] if task.executor else []
+            features = list(list_root_features(task))
+
+        if refused := [user for user in users if not permit.allows("run_tasks", user)]:
+            return f"Not authorized to launch as user '{refused[0]}'"
+        return f"Not authorized to launch as user 'root', which is needed for {features[0]}" if features else None
+
+    def _is_confined(self, framework: Framework) -> bool:
+        is_listed = framework.info.principal in self._state.options.confined_frameworks
+        return is_listed and not self._state.make_permit(framework.info).allows("run_tasks", "root")
 
     def _record_tasks(
         self, framework: Framework, agent: RegisteredAgent, tasks: Iterable[TaskInfo], executor: ExecutorInfo | None

@@ -10,10 +10,10 @@ from collections.abc import Mapping
 
 import msgspec
 
-from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.master.allocator import AllocatorOptions
 from mesosctl.runtime.protocol.basics import RateLimits
 from mesosctl.runtime.protocol.cluster import MasterInfo
+from mesosctl.shared.acls import Acls
 from mesosctl.shared.limits import ServerLimits
 
 
@@ -71,6 +71,8 @@ class MasterOptions(msgspec.Struct, frozen=True):
     require_agent_domain: bool = False
     acls: Acls | None = None
     """The access control lists that say what frameworks and agents may do, or None to allow everything."""
+    confined_frameworks: frozenset[str] = frozenset()
+    """The principals to which `confinement.py` applies."""
 
     def admits_role(self, role: str) -> bool:
         """Return whether frameworks may have this role, according to `roles`."""

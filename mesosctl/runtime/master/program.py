@@ -198,6 +198,7 @@ def build_master_options(flags: MasterFlags, address: ServerAddress) -> MasterOp
         limits=flags.limits or ServerLimits(),
         require_agent_domain=flags.require_agent_domain,
         acls=flags.acls,
+        confined_frameworks=frozenset((flags.confined_frameworks or "").split(",")) - {""},
     )
 
 

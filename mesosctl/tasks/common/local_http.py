@@ -24,7 +24,15 @@ HAS_EXPIRED = "openssl x509 -noout -checkend 0 | grep -q 'will expire'"
 
 
 def make_request_command(
-    address: str, port: str, path: str, *, tls: bool = False, credential: str = "", body: str = "", method: str = "GET"
+    address: str,
+    port: str,
+    path: str,
+    *,
+    tls: bool = False,
+    credential: str = "",
+    body: str = "",
+    body_variable: str = "",
+    method: str = "GET",
 ) -> str:
     """Return a sh command that sends a request, and prints the response with its headers.
 
@@ -33,14 +41,16 @@ def make_request_command(
 
     `credential` is not a password but bash code, such as the result of `make_basic_auth_command`. That code must set
     the variable `$head` to a header line, so that the password appears on no command line. `body` is JSON on one line,
-    and makes the request a POST.
+    and makes the request a POST. So does `body_variable`, the name of an exported variable with such JSON, in ASCII.
     """
     # With a credential, printf inserts `$head` at a `%s` among the headers.
     headers_format, credential_argument = ("%s", ' "$head"') if credential else ("", "")
     request = f"printf '{method} {path} HTTP/1.0\\r\\n{headers_format}\\r\\n'{credential_argument}"
-    if body:
-        headers_format += rf"Content-Type: application/json\r\nContent-Length: {len(body.encode())}\r\n"
-        request = rf"printf 'POST {path} HTTP/1.0\r\n{headers_format}\r\n%s'{credential_argument} {sh(body)}"
+    if body or body_variable:
+        length = f"'${{#{body_variable}}}'" if body_variable else len(body.encode())
+        content = f'"${body_variable}"' if body_variable else sh(body)
+        headers_format += rf"Content-Type: application/json\r\nContent-Length: {length}\r\n"
+        request = rf"printf 'POST {path} HTTP/1.0\r\n{headers_format}\r\n%s'{credential_argument} {content}"
 
     if tls:
         script = f"{request} | {TLS_CLIENT} {sh(endpoint(address, port))}"

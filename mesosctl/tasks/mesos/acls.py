@@ -6,6 +6,9 @@ that runs Apache Mesos.
 The generated ACLs separate three kinds of accounts: agents, frameworks and administrators. An agent's principal must
 not act as a framework, a framework's principal must not act as an agent, and neither may administer the cluster.
 
+The rules for the inventory's `frameworks` come before all others. Masters get them in a file of their own, because a
+change of acls.json restarts the agents, which stops the tasks of frameworks that do not use checkpoints.
+
 The format is described under "Authorization" in the documentation of Apache Mesos. The first rule that matches decides,
 and a rule whose object has the type NONE denies the action.
 """
@@ -17,46 +20,54 @@ from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import METRICS
 from mesosctl.tasks.mesos import logins
+lazy from mesosctl.shared.acls import OBJECT_KEYS
 
-# Each table lists the actions of one kind of account. The value is the field that names the action's object in a rule.
-# For example, a rule for `run_tasks` has the field `users`. Actions on containers need no rule. They are requested
-# from an agent's API, and neither of the restricted kinds of account can log in there.
-_AGENT_ACTIONS = {"register_agents": "agents"}
-_FRAMEWORK_ACTIONS = {
-    "create_volumes": "roles",
-    "destroy_volumes": "creator_principals",
-    "register_frameworks": "roles",
-    "reserve_resources": "roles",
-    "resize_volumes": "roles",
-    "run_tasks": "users",
-    "teardown_frameworks": "framework_principals",
-    "unreserve_resources": "reserver_principals",
-}
-_ADMIN_ACTIONS = {
-    "access_mesos_logs": "logs",
-    "access_sandboxes": "users",
-    "deactivate_agents": "agents",
-    "drain_agents": "agents",
-    "mark_agents_gone": "agents",
-    "reactivate_agents": "agents",
-    "set_log_level": "level",
-    "start_maintenances": "machines",
-    "stop_maintenances": "machines",
-    "update_maintenance_schedules": "machines",
-    "update_quotas": "roles",
-    "update_weights": "roles",
-    "view_executors": "users",
-    "view_flags": "flags",
-    "view_frameworks": "users",
-    "view_tasks": "users",
-}
-_DENIED = {"agent": _ADMIN_ACTIONS | _FRAMEWORK_ACTIONS, "framework": _ADMIN_ACTIONS | _AGENT_ACTIONS}
+type RulesByAction = dict[str, list[dict[str, Any]]]
+
+# The actions of each kind of account. Actions on containers need no rule. They are requested from an agent's API, and
+# neither of the restricted kinds of account can log in there.
+_AGENT_ACTIONS = ("register_agents",)
+_FRAMEWORK_ACTIONS = (
+    *("create_volumes", "destroy_volumes", "register_frameworks", "reserve_resources", "resize_volumes", "run_tasks"),
+    *("teardown_frameworks", "unreserve_resources"),
+)
+_ADMIN_ACTIONS = (
+    *("access_mesos_logs", "access_sandboxes", "deactivate_agents", "drain_agents", "mark_agents_gone"),
+    *("reactivate_agents", "set_log_level", "start_maintenances", "stop_maintenances", "update_maintenance_schedules"),
+    *("update_quotas", "update_weights", "view_executors", "view_flags", "view_frameworks", "view_tasks"),
+)
+_DENIED = {"agent": _ADMIN_ACTIONS + _FRAMEWORK_ACTIONS, "framework": _ADMIN_ACTIONS + _AGENT_ACTIONS}
 """The actions that are denied to each kind of account."""
 
 
 @once_per_cluster
 def render_acls(cluster: Cluster) -> str:
     """Return the text of acls.json, or "" if the cluster needs no such file."""
+    text = _render_general_acls(cluster)
+    # Agents check `run_tasks` too, so they need the frameworks' rules if other rules could decide in their place.
+    general = json.loads(text or "{}")
+    restricts_tasks = "run_tasks" in general or not general.get("permissive", True)
+    has_own_acls = cluster.mesos.authentication and cluster.mesos.authentication.acls
+    return render_master_acls(cluster) if cluster.frameworks and has_own_acls and restricts_tasks else text
+
+
+def render_master_acls(cluster: Cluster) -> str:
+    """Return the ACLs of a cluster with `frameworks`. Each of their rules names only the framework's own principal."""
+    rules_by_action: RulesByAction = {}
+    for name, framework in sorted(cluster.frameworks.items()):
+        own_objects = {"roles": [framework.role], "users": list(framework.users)}
+        for action in _FRAMEWORK_ACTIONS:
+            # The objects of the remaining actions are principals, such as the creator of a volume.
+            allowed = own_objects.get(OBJECT_KEYS[action], [name])
+            _add_rule(rules_by_action, action, name, {"values": allowed})
+        for action in (*_FRAMEWORK_ACTIONS, *_DENIED["framework"]):
+            _add_rule(rules_by_action, action, name, {"type": "NONE"})
+
+    return _prepend_rules(rules_by_action, _render_general_acls(cluster) or "{}")
+
+
+def _render_general_acls(cluster: Cluster) -> str:
+    """Return the ACLs without the rules for `frameworks`, or "" if there are none."""
     authentication = cluster.mesos.authentication
     if not authentication:
         return ""
@@ -71,12 +82,11 @@ def render_acls(cluster: Cluster) -> str:
     if authentication.acls or not cluster.vault:
         return authentication.acls or ""
 
-    rules_by_action: dict[str, list[dict[str, Any]]] = {}
+    rules_by_action: RulesByAction = {}
     for principal in authentication.credentials:
         kind = logins.choose_login_kind(cluster, principal)
-        for action, object_field in _DENIED.get(kind, {}).items():
-            denial = {"principals": {"values": [principal]}, object_field: {"type": "NONE"}}
-            rules_by_action.setdefault(action, []).append(denial)
+        for action in _DENIED.get(kind, ()):
+            _add_rule(rules_by_action, action, principal, {"type": "NONE"})
     return json.dumps(rules_by_action, indent=2, sort_keys=True) + "\n" if rules_by_action else ""
 
 
@@ -85,7 +95,17 @@ def _add_metrics_rule(text: str) -> str:
 
     mesosctl creates that account itself, so the operator's ACLs do not cover it.
     """
-    rules_by_action = json.loads(text)
-    rule = {"principals": {"values": [METRICS]}, "paths": {"values": ["/metrics/snapshot"]}}
-    endpoint_rules = [rule, *rules_by_action.get("get_endpoints", ())]
-    return json.dumps({**rules_by_action, "get_endpoints": endpoint_rules}, indent=2) + "\n"
+    rules_by_action: RulesByAction = {}
+    _add_rule(rules_by_action, "get_endpoints", METRICS, {"values": ["/metrics/snapshot"]})
+    return _prepend_rules(rules_by_action, text)
+
+
+def _add_rule(rules_by_action: RulesByAction, action: str, principal: str, objects: dict[str, Any]) -> None:
+    rules_by_action.setdefault(action, []).append({"principals": {"values": [principal]}, OBJECT_KEYS[action]: objects})
+
+
+def _prepend_rules(rules_by_action: RulesByAction, text: str) -> str:
+    """Return the ACLs in `text`, with further rules that take precedence."""
+    document = json.loads(text)
+    joined = {action: [*rules, *document.get(action, ())] for action, rules in rules_by_action.items()}
+    return json.dumps(document | joined, indent=2) + "\n"

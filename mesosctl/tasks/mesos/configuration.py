@@ -95,7 +95,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *_build_agent_renewal(cluster, host, facts),
         *_build_file_resources(cluster, host, facts),
         *logins.resources(cluster, host, facts),
-        *task_user.resources(cluster, host),
+        *task_user.resources(cluster, host, facts),
         security.build_executor_key_resource(cluster, host, directory, facts),
         *executor_tls.build_file_resources(cluster, host, directory),
     ]

@@ -10,7 +10,7 @@ from itertools import takewhile
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Hardening, Host, Role, TaskLimits
-from mesosctl.model.distribution import Capability, MesosTarball
+from mesosctl.model.distribution import Capability, MesosKind, MesosTarball
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks import memory
 from mesosctl.tasks.common import (
@@ -50,6 +50,9 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
     if mesos.quick_detection and cluster.can(Capability.QUICK_DETECTION):
         flags["quick_agent_detection"] = "true"
+    if cluster.frameworks and cluster.mesos_kind is not MesosKind.BUNDLED:
+        # Otherwise a scheduler that hangs keeps its offers for ever. The bundled master takes them back by itself.
+        flags["offer_timeout"] = "30secs"
     if isinstance(cluster.distribution, MesosTarball):
         # The tarball may have been built for another prefix. The master would then look for its web UI under that
         # prefix.

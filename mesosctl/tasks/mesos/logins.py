@@ -105,6 +105,7 @@ def is_reserved(cluster: Cluster, name: str) -> bool:
         METRICS,
         marathon_user,
         *(authentication.credentials if authentication else ()),
+        *cluster.frameworks,
     }
 
     agent_prefix = agent_principal("")
@@ -250,6 +251,7 @@ def _make_master_logins(cluster: Cluster, accepts_shared: bool) -> Iterator[Logi
             yield LoginEntry(principal, choose_login_kind(cluster, principal))
         elif accepts_shared:
             yield LoginEntry(AGENT, "agent", hashes=_hash_credential(cluster, AGENT, authentication.credentials[AGENT]))
+    yield from (LoginEntry(name, "framework") for name in cluster.frameworks)
 
     if agents_have_own_credentials(cluster):
         for host in cluster.with_role(Role.AGENT):

@@ -27,6 +27,7 @@ READ_BY = {
     "credentials": ("mesos-master",),
     "credential": ("mesos-agent",),
     "http_credentials": ("mesos-agent",),
+    "master-acls.json": ("mesos-master",),
     "acls.json": ("mesos-master", "mesos-agent"),
     "certificate.pem": ("mesos-master", "mesos-agent", "marathon"),
     "key.pem": ("mesos-master", "mesos-agent", "marathon"),
@@ -87,15 +88,23 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
     return contents
 
 
+def list_credentials(cluster: Cluster, authentication: Authentication) -> dict[str, Secret]:
+    """Return the secrets that the masters accept, by principal. Those of operators come first."""
+    of_frameworks = {name: cluster.get_framework_secret(name) for name in cluster.frameworks}
+    return {**_select_operator_credentials(authentication), **authentication.credentials, **of_frameworks}
+
+
 def _build_master_files(cluster: Cluster, authentication: Authentication) -> dict[str, str]:
     """Return a master's file of credentials and, if the cluster uses login files, the file `SEEDS`."""
-    credentials = {**_select_operator_credentials(authentication), **authentication.credentials}  # operators come first
+    credentials = list_credentials(cluster, authentication)
     vault = cluster.vault
     if logins.agents_have_own_credentials(cluster):
         # `AGENT` is the credential that all agents used to share. It is listed in the login file instead, so that
         # mesosctl can later revoke it without restarting the masters.
         del credentials[AGENT]
     contents = {"credentials": _format_credentials_file(cluster, credentials)}
+    if cluster.frameworks:
+        contents["master-acls.json"] = acls.render_master_acls(cluster)
 
     if vault and logins.uses_login_files(cluster):
         generations = [
@@ -184,6 +193,10 @@ def master_flags(cluster: Cluster, directory: str) -> dict[str, str]:
     if authentication:
         flags |= {"credentials": f"file://{directory}/credentials", **_common_flags(cluster, authentication, directory)}
         flags |= logins.flags(cluster, Role.MASTER)
+        if cluster.frameworks:
+            flags["acls"] = f"file://{directory}/master-acls.json"
+        if cluster.frameworks and cluster.can(Capability.TASK_SEPARATION):
+            flags["confined_frameworks"] = ",".join(sorted(cluster.frameworks))
         if authentication.agents:
             flags["authenticate_agents"] = "true"
         if authentication.frameworks:

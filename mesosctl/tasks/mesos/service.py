@@ -401,6 +401,11 @@ def build_frameworks_query(cluster: Cluster, host: Host) -> str:
     return _build_get_command(master_flags(cluster, host), "/frameworks", "credentials")
 
 
+def build_master_request(cluster: Cluster, host: Host, path: str, *, body_variable: str = "") -> str:
+    """Return a shell command that prints the master's response to a GET, or to a POST of that variable's value."""
+    return _build_get_command(master_flags(cluster, host), path, "credentials", body_variable)
+
+
 def build_agent_metrics_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's agent to `/metrics/snapshot`."""
     return _build_get_command(agent_flags(cluster, host), "/metrics/snapshot", "http_credentials")
@@ -411,23 +416,27 @@ def build_agent_set_aside_query(cluster: Cluster, host: Host) -> str:
     return _build_get_command(agent_flags(cluster, host), "/set-aside", "http_credentials")
 
 
-def _build_get_command(flags: Mapping[str, str], path: str, credentials_flag: str = "") -> str:
+def _build_get_command(flags: Mapping[str, str], path: str, credentials_flag: str = "", body_variable: str = "") -> str:
     """Return a shell command that sends a GET to the program with these flags, and prints the headers and the body.
 
     `credentials_flag` is the name of the flag that points to a file of credentials. If the program requires
     authentication, the command reads a credential from that file on the host, so that the password appears on no
-    command line.
+    command line. With a `body_variable`, the request is a POST.
     """
     file = flags.get(credentials_flag, "").removeprefix("file://")
-    needs_login = file and is_on(flags, "authenticate_http_readonly")
+    needs_login = file and (is_on(flags, "authenticate_http_readonly") or path in _PATHS_THAT_WRITE)
     return make_request_command(
         flags.get("ip", flags["hostname"]),
         flags["port"],
         path,
         tls=_serves_only_tls(flags),
         credential=f"file={sh(file)}; {_READ_CREDENTIAL}" if needs_login else "",
+        body_variable=body_variable,
     )
 
+
+_PATHS_THAT_WRITE = ("/api/v1", "/quota", "/weights")
+"""The endpoints that need a password even if reading needs none."""
 
 # Bash commands that turn the first credential in `$file` into an Authorization header. They first read the whole file
 # into `$text`. If the text begins with `{`, it is JSON, and the helper function `of FIELD` finds the first value of a

@@ -1,48 +1,64 @@
 """Sets up the Unix accounts that run Marathon's commands and pods.
 
 `hardening.task_user` is the default account, and mesosctl creates it. With `hardening.group_users`, each top-level
-group of apps gets its own "group account". The agents create the group accounts when they need them.
+group of apps gets its own "group account". The agents create the group accounts when they need them. Each of the
+inventory's `frameworks` has an account too, unless it states other users.
 """
 
 from collections.abc import Mapping
 
+from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Account, Command, Resource
+from mesosctl.shared.framework_accounts import ACCOUNT_PREFIX
 from mesosctl.templates.filters import sh
 
 GROUP_ACCOUNT = "mesosctl group account"
 """The comment in /etc/passwd that marks the accounts that agents create for `hardening.group_users`."""
 
 
-def resources(cluster: Cluster, host: Host) -> list[Resource]:
-    """Return the resources that create the default account on an agent's host, and that later delete the accounts.
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that create the accounts on an agent's host, and that later delete them.
 
-    The two `Command` resources in the list do nothing during an installation. When mesosctl uninstalls the host, it
-    runs the `revert` of each command whose `revert_if` succeeds.
+    The `Command` resources in the list do nothing during an installation. When mesosctl uninstalls the host, it runs
+    the `revert` of each command whose `revert_if` succeeds.
     """
-    name = cluster.hardening.task_user
-    if not (name and host.has(Role.AGENT)):
+    if not host.has(Role.AGENT):
         return []
+    agent = cluster.agent(host)
+    data_dirs = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
 
+    resources: list[Resource] = []
+    if name := cluster.hardening.task_user:
+        resources += [_build_account_removal(name, data_dirs), _build_group_account_removal(data_dirs)]
+        resources.append(Account(name=name, home="/nonexistent"))
+
+    # The account of a removed framework stays until the host is uninstalled, because its tasks may still run.
+    users = {user for framework in cluster.frameworks.values() for user in framework.users}
+    accounts = sorted(user for user in users if user.startswith(ACCOUNT_PREFIX))
+    present_accounts = facts.mesos.framework_accounts
+    resources += [_build_account_removal(name, data_dirs) for name in sorted({*accounts, *present_accounts})]
+    return [*resources, *(Account(name=name, home="/nonexistent") for name in accounts)]
+
+
+def _build_account_removal(name: str, data_dirs: str) -> Command:
+    """Return a resource whose revert deletes an account, if mesosctl has created it."""
     # The host's manifest lists what mesosctl has created. The shell function `recorded` looks for a line in the
     # manifest, and `forget` deletes a line. The argument `-` fills in for a number that `forget` uses only to report
     # errors.
     manifest_line = sh(f"user {name}")
-    agent = cluster.agent(host)
-    data_dirs = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
 
     # The account is kept while it owns volumes. If it were deleted and created again, it could get another uid and lose
     # access to the volumes. With -H, find also searches a data directory that is a symbolic link.
     find_owned_files = f"find -H {data_dirs} -maxdepth 4 -user {sh(name)} 2>/dev/null"
-    removal = Command(
+    return Command(
         name=f"account {name}",
         check="true",
         apply="true",
         revert_if=f'recorded {manifest_line} && id {sh(name)} >/dev/null 2>&1 && [ -z "$({find_owned_files})" ]',
         revert=f"userdel {sh(name)} && forget - {manifest_line}",
     )
-    return [removal, _build_group_account_removal(data_dirs), Account(name=name, home="/nonexistent")]
 
 
 def _build_group_account_removal(data_dirs: str) -> Command:

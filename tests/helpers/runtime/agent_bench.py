@@ -11,7 +11,6 @@ from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, FrameworkRecord, UnusableVolume
 from mesosctl.runtime.agent.recovery import RecoveredState
 from mesosctl.runtime.agent.statistics import read_process_usage
-from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo, MasterInfo
 from mesosctl.runtime.protocol.containers import CommandInfo
@@ -20,6 +19,7 @@ from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.acls import Acls
 from tests.helpers.clock import SimulatedClock
 
 AGENT_ID = AgentID("agent-S0")

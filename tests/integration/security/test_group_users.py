@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Hardening, Host, Mesos, MesosAgent, Role
 from mesosctl.tasks.mesos import task_user
 from tests.integration.marathon import Marathon, alone
@@ -93,7 +94,9 @@ def test_a_group_keeps_its_volume_and_no_other_reads_its_secrets(programs: Progr
     cluster = Cluster(
         name="a", hosts=(), path=folder, state_dir=folder, mesos=mesos, hardening=Hardening(task_user="a")
     )
-    removal = task_user.resources(cluster, Host(name="h", address="h", roles=frozenset({Role.AGENT})))[1]
+    removal = task_user.resources(
+        cluster, Host(name="h", address="h", roles=frozenset({Role.AGENT})), make_typical_facts("debian")
+    )[1]
     reset = f"{removal.revert_if} && {{ {removal.revert}; }} && ! {removal.revert_if}"
     reset += " && grep -o '^nobody-[a-z]*' /etc/passwd"
     done = subprocess.run([*programs.prefix, "sh", "-c", reset], capture_output=True, text=True)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from mesosctl.runtime.agent.tokens import Tokens
-from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.http.authentication import Authentication, Realm, basic_header
 from mesosctl.runtime.http.logins import Logins
 from mesosctl.runtime.protocol.basics import Credential
+from mesosctl.shared.acls import Acls
 
 TOKENS = Tokens(b"key")
 OPS, GUEST = (basic_header(Credential(principal=name, secret="s")) for name in ("ops", "guest"))

@@ -9,9 +9,9 @@ from typing import Any
 import aiohttp
 import pytest
 
-from mesosctl.runtime.authorization import OBJECT_KEYS, Acls
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.acls import OBJECT_KEYS, Acls
 from tests.helpers.runtime.agent_bench import FRAMEWORK_ID, task
 from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
 from tests.unit.agent.web import Web, subscribe, update, with_web

@@ -21,9 +21,9 @@ from mesosctl.runtime.agent.garbage import Kind
 from mesosctl.runtime.agent.trash import Entry, EntryState
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import volume_path
-from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.acls import Acls, parse_acls
 from mesosctl.shared.disk_space import DiskSpace
 from tests.helpers.runtime.agent_bench import task
 from tests.unit.agent.deep_trees import DEPTH, nest

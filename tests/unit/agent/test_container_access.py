@@ -51,7 +51,8 @@ def test_an_executor_becomes_another_user_only_if_a_rule_allows_it():
     only_daemon = acls(run_tasks=[(ANY, some("daemon")), (ANY, NONE)])
     launch_as_executor("daemon", only_daemon)
 
-    for rules in (only_daemon, acls(), None):
+    of_another_framework = acls(run_tasks=[(some("batch"), some("etl")), (some("batch"), NONE)])
+    for rules in (only_daemon, of_another_framework, acls(), None):
         with pytest.raises(Refusal, match="Not authorized to launch as user 'root'"):
             launch_as_executor("root", rules)
 

@@ -154,7 +154,9 @@ def test_the_roles_apply_every_component_of_bootstrap_in_its_order() -> None:
     assert "chapters: [firewall_cleanup]" in (ROLES / "common/tasks/lost_roles.yml").read_text()  # the last play
     applied.append("firewall_cleanup")
     assert set(applied) == {name for stage in tasks.STAGES for name in stage.components}
-    services = [name for stage in tasks.STAGES[4:] for name in stage.components if name != "mesos_releases"]
+    services = [
+        name for stage in tasks.STAGES[4:] for name in stage.components if name not in ("mesos_releases", "quotas")
+    ]
     assert [name for name in applied if name in services] == services
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.resources.types import Command
 from mesosctl.tasks.mesos import task_user
@@ -36,7 +37,8 @@ def uninstall(folder):
 
     cluster = read_bytes(INVENTORY, Path("inventory.yaml")).cluster
     (host,) = cluster.hosts
-    commands = [resource for resource in task_user.resources(cluster, host) if isinstance(resource, Command)]
+    resources = task_user.resources(cluster, host, make_typical_facts("debian"))
+    commands = [resource for resource in resources if isinstance(resource, Command)]
     script = "\n".join(f"if {command.revert_if}; then {command.revert}; fi" for command in commands)
     script = script.replace("/etc/passwd", "passwd").replace(cluster.agent(host).work_dir, "work")
 

@@ -30,9 +30,9 @@ from mesosctl.operations.recovery.recover_vault import SEEDS, rebuild_vault
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Block, File
 from mesosctl.runtime import tls, tls_revocation
-from mesosctl.runtime.authorization import OBJECT_KEYS
 from mesosctl.security import vault
 from mesosctl.security.vault_merge import merge_vaults
+from mesosctl.shared.acls import OBJECT_KEYS
 from mesosctl.shared.logins import LoginEntry, parse_logins, verify_password
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.mesos import shared_login

@@ -8,7 +8,6 @@ from typing import Any
 
 import aiohttp
 
-from mesosctl.runtime.authorization import OBJECT_KEYS, Acls, parse_acls
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.http.authentication import basic_header
@@ -19,6 +18,7 @@ from mesosctl.runtime.master.security import build_authentication, load_logins
 from mesosctl.runtime.master.server import STREAM_ID_HEADER, Server
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.cluster import MasterInfo
+from mesosctl.shared.acls import OBJECT_KEYS, Acls, parse_acls
 from mesosctl.shared.logins import LoginEntry, format_logins
 from tests.helpers.runtime.master_cluster import MASTER
 

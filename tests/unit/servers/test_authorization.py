@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.authorization import OBJECT_KEYS, Permit
+from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.flags.base import FlagError, load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.master.actions import Change
@@ -28,6 +28,7 @@ from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.resources import Value
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.acls import OBJECT_KEYS
 from tests.helpers.runtime.agent_bench import CUSTOM, Bench
 from tests.helpers.runtime.agent_bench import task as agent_task
 from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, task

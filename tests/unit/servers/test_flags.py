@@ -183,7 +183,7 @@ def test_names_are_those_of_mesos(flags: type[Flags], program: str) -> None:
         "logins",
         "owner_only",
         *(
-            ["limits", "quick_agent_detection", "zk_logins", "zk_protect_root"]
+            ["confined_frameworks", "limits", "quick_agent_detection", "zk_logins", "zk_protect_root"]
             if program == "master"
             else ["volume_retention"]
         ),

@@ -12,11 +12,12 @@ from urllib.parse import quote
 import aiohttp
 import pytest
 
-from mesosctl.runtime.authorization import Permit, parse_acls
+from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.file_endpoints import file_routes
 from mesosctl.runtime.http.files import MAX_READ_BYTES, Files
 from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.shared.acls import parse_acls
 
 Get = Callable[..., Awaitable[tuple[int, dict[str, str], bytes]]]
 
