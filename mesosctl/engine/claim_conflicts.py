@@ -42,11 +42,11 @@ class PortHolder(NamedTuple):
 
 def add_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """Return the host's facts, with the occupants of everything that `bootstrap` would use. Raises TransportError."""
-    facts = _add_site_listeners(cluster, host, facts, execute)
+    facts = add_site_listeners(cluster, host, facts, execute)
     return inspect_claims(list_bootstrap_claims(cluster, host, facts), host.name, facts, execute)
 
 
-def _add_site_listeners(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
+def add_site_listeners(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """Return the host's facts with the site's services at the task ports, if any rules apply to those ports."""
     ranges = list_ranges_with_rules(cluster, host, facts)
     if not ranges:

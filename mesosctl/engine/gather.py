@@ -15,7 +15,7 @@ import threading
 import time
 
 from mesosctl.engine import deep_facts
-from mesosctl.engine.claim_conflicts import add_occupants
+from mesosctl.engine.claim_conflicts import add_occupants, add_site_listeners
 from mesosctl.engine.failure_causes import make_connection_lost_error, make_lock_error
 from mesosctl.engine.host_program import Execute
 from mesosctl.facts import (
@@ -111,8 +111,8 @@ def gather(
     Some facts are costly, and are only gathered on request. The enum `Extra` divides these facts into groups:
 
     - PREFLIGHT, the results of network tests, is gathered with `deep`.
-    - OCCUPANTS, the other programs that use mesosctl's files or ports, is also gathered with `deep`.
     - PREREQUISITES, such as free disk space, is gathered only if both `deep` and `prerequisites` are true.
+    - OCCUPANTS, the other programs that use mesosctl's files or ports, is gathered together with PREREQUISITES.
     - PACKAGES, a prediction of what installing packages would change, is never gathered here.
     - SOURCES, the test of the package sources, is never gathered here either.
 
@@ -133,11 +133,12 @@ def gather(
         raise make_connection_lost_error(host.name)
 
     gathered = mark_not_gathered(reader.build_facts(), *skipped)
+    if deep and prerequisites:
+        return add_occupants(cluster, host, mark_not_gathered(gathered, Extra.PACKAGES, Extra.SOURCES), execute)
     if deep:
-        omitted = [Extra.PACKAGES, Extra.SOURCES]
-        if not prerequisites:
-            omitted.append(Extra.PREREQUISITES)
-        return add_occupants(cluster, host, mark_not_gathered(gathered, *omitted), execute)
+        # Finding the occupants would need the files of an installation, and so all secrets of the inventory.
+        omitted = (Extra.PACKAGES, Extra.SOURCES, Extra.PREREQUISITES, Extra.OCCUPANTS)
+        return add_site_listeners(cluster, host, mark_not_gathered(gathered, *omitted), execute)
     return mark_not_gathered(gathered, *Extra)
 
 

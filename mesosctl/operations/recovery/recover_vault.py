@@ -227,7 +227,8 @@ def _parse_generations(
         if seeds:
             passwords |= {name: seeds[index][name] for name in (AGENT, SEED)}
         for entry in credentials:
-            if entry["principal"] in cluster.frameworks:
+            framework = cluster.frameworks.get(entry["principal"])
+            if framework and not framework.secret:
                 passwords[framework_key(entry["principal"])] = entry["secret"]
 
         generations.append(

@@ -165,7 +165,9 @@ def test_ansible_removes_only_what_no_role_of_the_host_has_applied(cluster, role
 class TestAnsibleRole:
     @staticmethod
     def steps(component):
-        return yaml.safe_load((ROOT / "roles" / component.group / "tasks" / "main.yml").read_text())
+        steps = yaml.safe_load((ROOT / "roles" / component.group / "tasks" / "main.yml").read_text())
+        # The limits of frameworks are set through the masters' API, so they follow the masters' stage.
+        return [step for step in steps if step.get("mesosctl_chapters", {}).get("chapters") != ["quotas"]]
 
     def modules(self, component):
         lists = (
