@@ -55,6 +55,7 @@ from mesosctl.runtime.protocol.errors import DecodeError, RecordError, Refusal
 from mesosctl.runtime.protocol.negotiation import request_media, response_media
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.protocol.scheduler import Call, Event
+from mesosctl.runtime.protocol.wire import WireMessage
 
 log = logging.getLogger(__name__)
 
@@ -74,6 +75,18 @@ class SchedulerStream(Protocol):
 
     def close(self) -> None:
         """End the stream after the events that have been sent. Calling this again is harmless."""
+
+
+class _LineReaderStream(EventStream):
+    """Follows each event with a heartbeat, for a scheduler that reads its stream line by line, as mesoshttp does.
+
+    A record does not end with a newline, so such a client sees an event only when the next one arrives. It would answer
+    its offers up to a heartbeat interval late, and lose them to other frameworks meanwhile.
+    """
+
+    def tell(self, event: WireMessage) -> None:
+        super().tell(event)
+        super().tell(Event(type=Event.Type.HEARTBEAT))
 
 
 class Server:
@@ -168,7 +181,9 @@ class Server:
             raise Refusal(400, f"Subscribe calls should not include the '{STREAM_ID_HEADER}' header")
         await prepare_codec(Event, response_type)
 
-        stream_id, stream = str(uuid.uuid4()), EventStream(response_type)
+        may_read_lines = request.headers.get(hdrs.USER_AGENT, "").startswith("python-requests/")
+        stream = _LineReaderStream(response_type) if may_read_lines else EventStream(response_type)
+        stream_id = str(uuid.uuid4())
         self.schedulers[stream_id] = stream
         self.master.subscribe(stream_id, call)
         # Write the audit entry now, instead of when the stream ends. If the core has refused the call, it has closed

@@ -275,3 +275,16 @@ def test_long_answers_are_compressed_outside_the_event_loop(monkeypatch: pytest.
             assert (threads.pop() != threading.get_ident()) == beside
 
     run(scenario)
+
+
+def test_a_scheduler_that_reads_lines_sees_an_offer_without_waiting_for_the_next_heartbeat() -> None:
+    async def scenario(running: Running) -> None:
+        await running.register()
+        running.session.headers["User-Agent"] = "python-requests/2.34.2"
+        async with running.subscribed() as (_, read):
+            while json.loads(await read())["type"] != "OFFERS":
+                pass
+            running.server.master.teardown(FRAMEWORK)
+            assert json.loads(await read())["type"] == "HEARTBEAT"
+
+    run(scenario)
