@@ -1,4 +1,4 @@
-"""Virtual environments with pymesos, and with the client marathon, as PyPI has them, kept in the user's cache.
+"""Virtual environments with pymesos, mesoshttp and the client marathon, as PyPI has them, kept in the user's cache.
 
 The C parser of HTTP that pymesos needs (http-parser 0.9.0) was translated by a Cython that knew no Python 3.11: it is
 translated again. To make an environment takes about 15 s and the network; a compiler and Python's headers come with the
@@ -14,7 +14,7 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Callable
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 
 HOST_PYTHON = "/usr/bin/python3.11"
@@ -23,6 +23,7 @@ TOOLS = ("cython==0.29.37", "setuptools==75.8.0", "wheel==0.45.1")
 PARSER = "http-parser==0.9.0"
 PACKAGES = ("pymesos==0.3.15", "six==1.17.0", "addict==2.4.0", "kazoo==2.11.0")
 MARATHON_PACKAGES = ("marathon==0.13.0", "requests==2.34.2", "requests-toolbelt==1.0.0")
+MESOSHTTP_PACKAGES = ("mesoshttp==0.4.2", "requests==2.34.2", "kazoo==2.11.0")
 
 
 class NoClientError(Exception):
@@ -38,7 +39,13 @@ def interpreter() -> Path:
 @cache
 def marathon_interpreter() -> Path:
     """The Python that has the client marathon. Raises NoClientError."""
-    return _environment("marathon", MARATHON_PACKAGES, _make_marathon)
+    return _environment("marathon", MARATHON_PACKAGES, partial(_install, MARATHON_PACKAGES))
+
+
+@cache
+def mesoshttp_interpreter() -> Path:
+    """The Python that has mesoshttp. Raises NoClientError."""
+    return _environment("mesoshttp", MESOSHTTP_PACKAGES, partial(_install, MESOSHTTP_PACKAGES))
 
 
 def _environment(name: str, packages: tuple[str, ...], make: Callable[[Path], None]) -> Path:
@@ -72,10 +79,10 @@ def _make(folder: Path) -> None:
     _run([str(folder / "bin" / "python"), "-c", "import pymesos, http_parser.parser"])
 
 
-def _make_marathon(folder: Path) -> None:
+def _install(packages: tuple[str, ...], folder: Path) -> None:
     _run([HOST_PYTHON, "-m", "venv", str(folder)])
     pip = [str(folder / "bin" / "python"), "-m", "pip", "--disable-pip-version-check", "--quiet"]
-    _run([*pip, "install", *MARATHON_PACKAGES])
+    _run([*pip, "install", *packages])
 
 
 def _run(command: list[str]) -> None:

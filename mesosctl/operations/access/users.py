@@ -174,8 +174,7 @@ def _require_level_enforcement(cluster: Cluster) -> None:
     if not cluster.can(Capability.USERS):
         raise RefusedError(
             "users need the bundled runtime: Apache Mesos and Clusterd cannot enforce their levels",
-            fix="use mesos.authentication.credentials with ACLs "
-            "(see `mesosctl explain docs/framework.md#give-a-framework-a-credential`)",
+            fix="use mesos.authentication.credentials with ACLs (see `mesosctl explain mesos.authentication.acls`)",
         )
     if cluster.secure is not True and cluster.mesos.authentication:
         raise RefusedError(

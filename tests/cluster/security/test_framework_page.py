@@ -1,8 +1,9 @@
 """docs/framework.md from top to bottom, on a secured cluster. The commands and the code are taken from the page."""
 
+import json
+import os
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import textwrap
@@ -12,12 +13,13 @@ import pytest
 import yaml
 
 from mesosctl.lab import ImageKind
+from tests.clients.environment import mesoshttp_interpreter
 from tests.cluster.labs import initialized
 
 pytestmark = pytest.mark.slow
-PAGE = (Path(__file__).parents[3] / "docs" / "framework.md").read_text()
-EXAMPLES = re.findall(r"(?ms)^```\w+\n(.*?)^```", PAGE)
-SECRET = "0123456789abcdef"
+ROOT = Path(__file__).parents[3]
+PAGE = (ROOT / "docs/framework.md").read_text()
+EXAMPLES = re.findall(r"(?ms)^```\w+\n(.*?)^```", PAGE + (ROOT / "mesosctl/runtime/framework/README.md").read_text())
 
 TASK = """
 from mesosctl.runtime.protocol.basics import *
@@ -39,6 +41,15 @@ KILL_AND_LEAVE = """
                     await scheduler.kill(status.task_id, status.agent_id)
                 else:
                     await scheduler.teardown()"""
+LEAVE_WITH_AN_OFFER = """
+def leave(offers):
+    print("offered", flush=True)
+    client.get_driver().tearDown()
+    client.tearDown()
+
+client.on(MesosClient.OFFERS, leave)
+client.register()
+"""
 
 
 def example(word: str) -> str:
@@ -54,43 +65,47 @@ def cluster(make_lab, tmp_path_factory):
     inventory = tmp_path_factory.mktemp("framework") / "inventory.yaml"
     roles = {"h1": "zookeeper master marathon agent"}
     made = initialized(make_lab("framework", 1, ImageKind.BAKED), roles, inventory)
+    made.edit(lambda document: document.update(yaml.safe_load(example("frameworks:"))))
     made.mesosctl("bootstrap", "--yes")
     made.mesosctl("start-cluster")
 
+    (command,) = re.findall(r"\$\(mesosctl (.*)\)", example("eval"))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("MESOS_SECRET", SECRET)
-        made.edit(lambda document: document.setdefault("mesos", {}).update(yaml.safe_load(example("mine:"))["mesos"]))
-        made.mesosctl("bootstrap", "--yes")
-        made.green_status()
-        shutil.copy(re.findall(r"/\S+/ca\.pem", made.status_text())[0], inventory.parent)
+        for name, value in json.loads(made.mesosctl(*command.split(), "-o", "json").stdout)["variables"].items():
+            patch.setenv(name, value)
         yield made
 
 
-def python(cluster, *arguments: str) -> subprocess.CompletedProcess[str]:
-    address = f"zk://{cluster.entry('h1')}:2181/mesos"
-    command = [sys.executable, *(re.sub(r"zk://\S+/mesos", address, word) for word in arguments)]
-    done = subprocess.run(command, cwd=cluster.inventory.parent, capture_output=True, text=True, timeout=60)
+def python(*arguments: str, interpreter: str | Path = sys.executable) -> subprocess.CompletedProcess[str]:
+    done = subprocess.run([interpreter, *arguments], capture_output=True, text=True, timeout=60)
     print(done.stdout, done.stderr)
     return done
 
 
-def run_example(cluster, *left_out: str) -> subprocess.CompletedProcess[str]:
-    line = example("framework.example").partition("python ")[2].replace("\\\n", "")
-    return python(cluster, *(word for word in shlex.split(line) if word not in left_out))
+def run_example() -> subprocess.CompletedProcess[str]:
+    return python(*shlex.split(os.path.expandvars(example("framework.example")))[1:])
+
+
+@pytest.mark.parametrize("address", ["MESOS_MASTER_URLS", "MESOS_MASTER"])
+def test_mesoshttp_gets_offers(cluster, address):
+    program = example("MesosClient").replace('env["MESOS_MASTER_URLS"]', f'env["{address}"]') + LEAVE_WITH_AN_OFFER
+    assert "offered" in python("-c", program, interpreter=mesoshttp_interpreter()).stdout
 
 
 def test_the_example_runs_its_commands(cluster):
-    done = run_example(cluster)
+    done = run_example()
     assert (done.returncode, done.stdout.count("TASK_FINISHED"), done.stderr) == (0, 2, "")
 
 
-def test_without_the_authority_the_secret_is_not_sent(cluster):
-    done = run_example(cluster, "--ca", "ca.pem")
+def test_without_the_authority_the_secret_is_not_sent(cluster, monkeypatch):
+    monkeypatch.delenv("MESOS_CA_FILE")
+    done = run_example()
     assert (done.returncode, done.stderr.count("cannot be verified")) == (1, 1)
 
 
-def test_without_a_credential_it_says_what_the_master_wants(cluster):
-    assert "HTTP basic authentication" in run_example(cluster, "--principal", "mine").stderr
+def test_without_a_credential_it_says_what_the_master_wants(cluster, monkeypatch):
+    monkeypatch.delenv("MESOS_PRINCIPAL")
+    assert "HTTP basic authentication" in run_example().stderr
 
 
 def test_the_scheduler_starts_and_kills_a_task_of_the_executor(cluster):
@@ -101,5 +116,5 @@ def test_the_scheduler_starts_and_kills_a_task_of_the_executor(cluster):
     scheduler = scheduler.replace("await scheduler.decline(", "await scheduler.suppress(); await scheduler.decline(")
     scheduler = scheduler.replace("status.state)", f"status.state, status.message){KILL_AND_LEAVE}")
 
-    done = python(cluster, "-c", as_program(scheduler, TASK.format(command=command)))
+    done = python("-c", as_program(scheduler, TASK.format(command=command)))
     assert (done.returncode, re.findall(r"TASK_\w+", done.stdout)) == (0, ["TASK_RUNNING", "TASK_KILLED"])
