@@ -23,10 +23,13 @@ def scale(marathon: MarathonClient, app: AppState, instances: int, *, check: Sta
 
     Raises Locked if a deployment of it is in progress that neither only scales it nor rolls it back.
     """
+    force = _may_override(marathon, app)
     if is_pod(app.spec):
-        marathon.update_pod(with_instances(app.spec, instances), force=_may_override(marathon, app), check=check)
+        # A pod is replaced as a whole, which must not undo a newer change.
+        definition = with_instances(app.spec, instances)
+        marathon.update_pod(definition, force=force, check=check, based_on=app.spec.get("version"))
     else:
-        marathon.update(app.id, {"instances": instances}, force=_may_override(marathon, app), check=check)
+        marathon.update(app.id, {"instances": instances}, force=force, check=check)
 
 
 def retire(marathon: MarathonClient, app: AppState, ids: Sequence[str]) -> None:
