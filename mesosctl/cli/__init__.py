@@ -30,6 +30,7 @@ lazy from mesosctl.cli.given_values import check_given_values
 lazy from mesosctl.cli.interrupts import repeat_lost_interrupts, treat_as_interrupt
 lazy from mesosctl.cli.screen import wrap_message
 lazy from mesosctl.cli.ssh_config_warning import print_ssh_config_warnings
+lazy from mesosctl.cli.suggestions import add_inventory
 lazy from mesosctl.support.spelling import find_near_names
 lazy from mesosctl.support.text import printable
 lazy from mesosctl.transport.bastions import share_bastions
@@ -220,6 +221,7 @@ class LazyGroup(click.Group):
         try:
             return super().invoke(ctx)
         except MesosctlError as error:
+            error.what, error.fix = add_inventory(error.what), error.fix and add_inventory(error.fix)
             print_error_document(error)
             raise
 

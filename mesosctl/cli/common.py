@@ -13,6 +13,7 @@ from typing import Any
 import click
 
 from mesosctl.cli.screen import PENDING_DOCUMENT_KEY, echo, text_hidden_by
+from mesosctl.cli.suggestions import keep_inventory
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory.find import find_inventory
 from mesosctl.support.default_timeout import DefaultTimeout
@@ -92,7 +93,7 @@ def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | 
         return
     if ctx.meta.get(_INVENTORY_KEY, value) != value:
         raise click.UsageError("the inventory is given twice: as an argument and with --inventory")
-    ctx.meta[_INVENTORY_KEY] = value
+    ctx.meta[_INVENTORY_KEY] = keep_inventory(ctx, param, value)
 
 
 def _remember_output(ctx: click.Context, param: click.Parameter, output: str) -> str:

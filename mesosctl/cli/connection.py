@@ -17,6 +17,7 @@ lazy from click.shell_completion import CompletionItem
 
 from mesosctl.apps.inspection.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
 from mesosctl.cli.screen import print_cluster_name
+from mesosctl.cli.suggestions import keep_inventory
 lazy from mesosctl import dev
 lazy from mesosctl.cli.common import RunOptions
 lazy from mesosctl.cli.questions import ask_secret
@@ -105,6 +106,7 @@ _OPTIONS: tuple[Callable[[Any], Any], ...] = (
         "--inventory",
         metavar="FILE",
         type=click.Path(),
+        callback=keep_inventory,
         help="The inventory: the YAML file that describes the cluster. "
         "Default: $MESOSCTL_INVENTORY or ./inventory.yaml.",
     ),

@@ -21,6 +21,7 @@ import click
 lazy import yaml
 lazy from rich.console import Console
 
+from mesosctl.cli.suggestions import add_inventory
 from mesosctl.errors import ExitCode
 from mesosctl.support.snippets import is_snippet_line
 from mesosctl.support.text import prefix_lines, printable
@@ -96,7 +97,8 @@ def echo(
     """Print text for people, unless --output has asked for a document instead.
 
     Args:
-        wrap: Break long lines at the terminal's width. Use it for sentences, but not for tables or files.
+        wrap: Break long lines at the terminal's width. Use it for sentences, but not for tables or files. The
+            commands in such a text also get the user's -i (see `suggestions.py`).
         escape: Show control characters instead of sending them to the terminal. Use it for any text that quotes an
             app, a task or a server.
         colour: The colour of the whole text, such as `yellow`.
@@ -163,7 +165,10 @@ def wrap_message(text: str, *, err: bool = False) -> str:
         # indented by 4 or more keeps its own indentation. For example, depths 0, 2 and 6 give 2, 4 and 6.
         depth = len(line) - len(line.lstrip(" "))
         indent = min(depth + 2, max(depth, 4))
-        wrapped_lines.append(line if is_quoted or is_snippet_line(line) else wrap_text(line, indent, err=err))
+        if is_quoted:
+            wrapped_lines.append(line)
+        else:
+            wrapped_lines.append(add_inventory(line) if is_snippet_line(line) else wrap_text(line, indent, err=err))
     return "\n".join(wrapped_lines)
 
 
@@ -172,7 +177,7 @@ def wrap_text(text: str, indent: int = 2, *, err: bool = False) -> str:
 
     The text may contain colours. A command in backticks is never broken, so that it can be copied.
     """
-    room = get_line_width(err=err)
+    text, room = add_inventory(text), get_line_width(err=err)
     if len(text) <= room:
         return text
 

@@ -217,7 +217,7 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
     elif not session.cluster.can(Capability.USERS):
         echo(f"{session.cluster.name} has no users, which need the bundled runtime")
     else:
-        echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL")
+        echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL", wrap=True)
 
     # `conclude` prints these fields if --output asks for JSON or YAML.
     return conclude(
@@ -284,7 +284,9 @@ def _show_failures(report: Report, options: RunOptions, consequence: str, comman
         echo(line, err=True)
     if report.failures or report.interrupted:
         hosts = "some hosts" if report.interrupted else host_list(list(report.failures), width=60)
-        echo(f"The change has not reached {hosts}: {consequence}.\n  → to finish it, run: {command}", err=True)
+        echo(
+            f"The change has not reached {hosts}: {consequence}.\n  → to finish it, run: {command}", wrap=True, err=True
+        )
 
 
 def _describe_rights(user: UserRecord) -> str:

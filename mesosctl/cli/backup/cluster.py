@@ -396,7 +396,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
     def show_outcome(self, plan: RestorePlan, outcome: Restored) -> None:
         apps = plural(len(trees.list_app_versions(self.data)), "app")
         volumes = f" and {plural(len(outcome.filled), 'volume')}" if outcome.filled else ""
-        echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
+        echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify", wrap=True)
         outcome.require_complete()
 
     def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:

@@ -82,4 +82,4 @@ def _show_deliveries(test: AlertTest, *, verbose: bool) -> None:
     for line in format_failures(test.report.failures, verbose=verbose, consequence="not tested: "):
         echo(wrap_text(line))
     if not test.has_passed:
-        echo("→ after a change of monitoring.alerts, run mesosctl bootstrap; then test again")
+        echo("→ after a change of monitoring.alerts, run mesosctl bootstrap; then test again", wrap=True)

@@ -63,6 +63,7 @@ class _HostCommand(WithUserCommand):
             echo(
                 f"note: exec runs as root on the hosts, and {word} is the first word of its command. "
                 f"For an app, run: mesosctl app exec {word} -- COMMAND",
+                wrap=True,
                 escape=True,
                 err=True,
             )

@@ -84,7 +84,7 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
         # passwords should be rotated.
         vault = self.cluster.vault
         needs_rotation = vault is not None and self.host in vault.exposed_to
-        echo(f"\n{self.host} has been removed. Next: {_suggest_next_command(self.host, needs_rotation)}")
+        echo(f"\n{self.host} has been removed. Next: {_suggest_next_command(self.host, needs_rotation)}", wrap=True)
 
     def exit_code(self, plan: Update, outcome: Outcome | None) -> ExitCode:
         report = get_final_report(plan, outcome)
@@ -238,7 +238,7 @@ def _show_departed(cluster: Cluster, name: str, result: str) -> None:
     revoked = find_revoked_secrets(cluster, cluster.host(name))
     if revoked and (what := _describe_revoked(revoked)):
         echo(f"\n{name}: revoked {what}")
-    echo(f"\n{result}. Next: {_suggest_next_command(name, revoked is not None and revoked.needs_rotation)}")
+    echo(f"\n{result}. Next: {_suggest_next_command(name, revoked is not None and revoked.needs_rotation)}", wrap=True)
 
 
 def _suggest_next_command(name: str, needs_rotation: bool) -> str:

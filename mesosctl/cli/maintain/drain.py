@@ -59,7 +59,7 @@ class DrainView(ClusterView[DrainPlan, Outcome]):
             show_moves(plan.moves)
 
     def show_outcome(self, plan: DrainPlan, outcome: Outcome) -> None:
-        echo(f"{self.host} is drained. Next: reboot or repair it, then mesosctl undrain {self.host}")
+        echo(f"{self.host} is drained. Next: reboot or repair it, then mesosctl undrain {self.host}", wrap=True)
 
     def show_nothing_to_do(self, plan: DrainPlan) -> None:
         echo(f"{self.host} is already drained")
@@ -106,7 +106,10 @@ class UndrainView(ClusterView[Plan, Outcome]):
             echo(f"{self.host} would accept tasks again")
 
     def show_outcome(self, plan: Plan, outcome: Outcome) -> None:
-        echo(f"{self.host} accepts tasks again; those that have moved stay where they are. Next: mesosctl status")
+        echo(
+            f"{self.host} accepts tasks again; those that have moved stay where they are. Next: mesosctl status",
+            wrap=True,
+        )
 
     def show_nothing_to_do(self, plan: Plan) -> None:
         echo(f"{self.host} is not drained")

@@ -119,7 +119,9 @@ def show_secrets(secrets: Sequence[SecretStatus], cluster: str) -> None:
         heading = ("NAME", "CHANGED (UTC)", "BY", "USED BY")
         print_table([heading, *map(_build_row, secrets)], optional=("BY", "CHANGED (UTC)"), ends_with_text=True)
     else:
-        echo(f"{cluster} has no secrets for this login. Add one: mesosctl secret set GROUP/NAME", escape=True)
+        echo(
+            f"{cluster} has no secrets for this login. Add one: mesosctl secret set GROUP/NAME", wrap=True, escape=True
+        )
     for problem in dict.fromkeys(secret.problem for secret in secrets if secret.problem):
         echo(f"error: {problem}", escape=True, err=True)
 

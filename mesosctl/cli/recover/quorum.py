@@ -104,7 +104,7 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
     def show_outcome(self, plan: Rebuild, outcome: Outcome) -> None:
         """Print the new number of ZooKeeper servers and, if it is below three, how to add more."""
         server_count = len(plan.after.with_role(Role.ZOOKEEPER))
-        echo(f"\nZooKeeper has a quorum again, with {plural(server_count, 'server')}. Next: mesosctl status")
+        echo(f"\nZooKeeper has a quorum again, with {plural(server_count, 'server')}. Next: mesosctl status", wrap=True)
         if server_count < 3:
             # A new server needs a ZooKeeper id that was never used. If the inventory only lists addresses by role
             # (`masters`, `agents` …), mesosctl assigns the ids itself, and the user needs no advice about them.
@@ -116,7 +116,8 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
                 "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and "
                 "marathon\n"
                 f"in {self.cluster.path.name}{id_advice}. "
-                "Then: mesosctl hosts trust && mesosctl bootstrap"
+                "Then: mesosctl hosts trust && mesosctl bootstrap",
+                wrap=True,
             )
 
     def document(self, plan: Rebuild | None, outcome: Outcome | None) -> Fields:
@@ -147,7 +148,7 @@ class RefillView(ClusterView[Refill, Outcome]):
         show_list(f"{self.cluster.name} will regain its quorum:", _describe_refill(plan))
 
     def show_outcome(self, plan: Refill, outcome: Outcome) -> None:
-        echo("\nZooKeeper has a quorum again. Next: `mesosctl bootstrap`, then `mesosctl start-cluster`")
+        echo("\nZooKeeper has a quorum again. Next: `mesosctl bootstrap`, then `mesosctl start-cluster`", wrap=True)
 
     def document(self, plan: Refill | None, outcome: Outcome | None) -> Fields:
         fields: Fields = {"lost_hosts": []}

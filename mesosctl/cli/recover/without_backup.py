@@ -64,9 +64,12 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
         if self.exit_code(plan, outcome) is ExitCode.CHANGES_PENDING:
             return
         if plan.tasks and not self.end_tasks:
-            echo("\nNext: mesosctl app run FILE for each app, then mesosctl recover without-backup --end-tasks")
+            echo(
+                "\nNext: mesosctl app run FILE for each app, then mesosctl recover without-backup --end-tasks",
+                wrap=True,
+            )
         else:
-            echo("\nNext: mesosctl status")
+            echo("\nNext: mesosctl status", wrap=True)
 
     def document(self, plan: FreshStart | None, outcome: Outcome | None) -> Fields:
         return build_ending_tasks_document(plan.tasks if self.end_tasks else ()) if plan else {}

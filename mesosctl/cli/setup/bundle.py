@@ -162,7 +162,9 @@ class BundleView(View[BundlePlan, BundleCreated]):
         files, seconds = plural(len(outcome.bundle.manifest.files), "file"), time.monotonic() - self.begun
         echo(f"\n{plan.file}: {outcome.bundle.size / 1e6:.0f} MB, {files}, in {seconds:.0f} s")
         echo(f"SHA-256 {outcome.sha256}")
-        echo(f"\nNext: take it to the control machine, and run: mesosctl bootstrap --bundle {plan.file.name}")
+        echo(
+            f"\nNext: take it to the control machine, and run: mesosctl bootstrap --bundle {plan.file.name}", wrap=True
+        )
 
 
 @bundle.command()

@@ -253,7 +253,7 @@ def _show_settings(cluster: Cluster, report: Report, review: SettingsReview, *, 
     if review.settings and not any(review.settings.values()):
         echo("no proxy is declared or set")
     if advice := proxy_processes.connect_and_advise_on_restarts(cluster, review.agents.values()):
-        echo(click.style(advice, fg="yellow"))
+        echo(click.style(advice, fg="yellow"), wrap=True)
     _print_overrides(review)
     _print_failures(report, verbose=verbose)
 

@@ -247,8 +247,11 @@ def _print_report(
     echo(f"\nverify {cluster}: {overall}; {totals}")
     # This advice applies only to mesosctl's own checks, and not to the user's tests from --suite.
     if has_shipped_check_failed(results):
-        echo("→ if hosts have just booted, wait until `mesosctl status` is green, and verify again")
-        echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
+        echo("→ if hosts have just booted, wait until `mesosctl status` is green, and verify again", wrap=True)
+        echo(
+            "→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start",
+            wrap=True,
+        )
 
 
 def _show_omissions(omissions: Sequence[Omission]) -> None:
@@ -271,7 +274,7 @@ def _print_unchecked_hosts(group: FailureGroup, width: int) -> None:
     for line in format_differences(group):
         echo(f"{'':<{width}}  {line}")
     if failure.fix:
-        echo(f"{'':<{width}}  → {failure.fix}")
+        echo(f"{'':<{width}}  → {failure.fix}", wrap=True)
 
 
 def _print_result(result: VerifyResult, width: int, *, verbose: bool) -> None:

@@ -127,7 +127,11 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
         echo("! larger than its size, which is not a limit: it uses disk that other apps may reserve", err=True)
     if full_hosts := [volume.host for volume in volumes if volume.entry and not volume.trash_keeps()]:
         hosts = host_list(list(dict.fromkeys(full_hosts)), 60)
-        echo(f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor", err=True)
+        echo(
+            f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor",
+            wrap=True,
+            err=True,
+        )
     for entry in deleted_early:
         echo(_describe_early_deletion(entry), err=True)
 

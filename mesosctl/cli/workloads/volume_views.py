@@ -179,7 +179,7 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
             echo(f"The data have been restored.{next_step}")
         else:
             step = f"`mesosctl app apply FILE`, which creates {plan.app} there" if plan.app else "run the framework"
-            echo(f"The data are waiting on {plan.entry.host}. Next: {step}")
+            echo(f"The data are waiting on {plan.entry.host}. Next: {step}", wrap=True)
 
     def document(self, plan: VolumeRestoration | None, outcome: Outcome | None) -> Fields:
         if not plan:
@@ -224,7 +224,7 @@ class StartEmptyView(ClusterView[EmptyStart, Outcome]):
                 echo(printable(f"    all its volumes on {instance.site.host} will be given up"))
 
     def show_outcome(self, plan: EmptyStart, outcome: Outcome) -> None:
-        echo(printable(f"No longer kept stopped. Next: mesosctl app show {plan.instances[0].app}"))
+        echo(printable(f"No longer kept stopped. Next: mesosctl app show {plan.instances[0].app}"), wrap=True)
 
     def document(self, plan: EmptyStart | None, outcome: Outcome | None) -> Fields:
         return {"instances": [instance.id for instance in plan.instances]} if plan else {}
