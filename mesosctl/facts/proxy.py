@@ -111,6 +111,8 @@ class ProxyFiles:
     """The host names of apt's package sources. They are collected only if the inventory has a proxy."""
     own_names: tuple[str, ...] = ()
     """The host's own names and permanent addresses. They too are collected only if the inventory has a proxy."""
+    agent_digest: str = field(default="", repr=False)
+    """The SHA-256 of the agent's file without its `no_proxy`, or "" if the installed agent cannot reread that line."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
@@ -129,4 +131,5 @@ def read(answer: PrintedValues) -> ProxyFiles:
         docker={path: base64.b64decode(text).decode(errors="replace") for path, text in answer.pairs("docker_proxy")},
         apt_hosts=tuple(sorted({server[1] for server in servers if server})),
         own_names=tuple(sorted(set(filter(_NAME.fullmatch, answer.all("own_name"))))),
+        agent_digest=answer.first("agent_proxy_digest") or "",
     )

@@ -55,4 +55,7 @@ done
 if [ -n "$has_proxy" ]; then
 	apt_hosts
 	own_names
+	if ls /opt/mesos/current/lib/mesosctl/lib/python*/site-packages/mesosctl/runtime/agent/no_proxy.py >/dev/null 2>&1; then
+		tell agent_proxy_digest "$(grep -sv '^export no_proxy=' /etc/mesos-agent-proxy.sh | sha256sum | cut -c -64)"
+	fi
 fi

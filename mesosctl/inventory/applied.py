@@ -134,7 +134,7 @@ def compare_settings(
     """Return the differences between the hosts' settings, with the roles first. Equal hosts share an item."""
     groups: dict[str, SettingChange] = {}
     for name, scopes in new.items():
-        for change in _compare_host(old[name], scopes):
+        for change in _compare_host(old[name], scopes, cluster.origins.stated):
             change = groups.setdefault(identity := json.dumps([change.key, change.old, change.new]), change)
             groups[identity] = replace(change, hosts=(*change.hosts, name))
 
@@ -145,7 +145,7 @@ def compare_settings(
     return [replace(change, is_everywhere=len(change.hosts) == count_concerned(change.key)) for change in changes]
 
 
-def _compare_host(old: SettingsByScope, new: SettingsByScope) -> Iterator[SettingChange]:
+def _compare_host(old: SettingsByScope, new: SettingsByScope, stated: Collection[str]) -> Iterator[SettingChange]:
     for scope in old.keys() & new.keys():
         for key in (old[scope].keys() | new[scope].keys()).difference(_LOCAL_KEYS):
             unset = AppliedValue(_get_default(key), False)
@@ -159,7 +159,8 @@ def _compare_host(old: SettingsByScope, new: SettingsByScope) -> Iterator[Settin
                 caution = _REPLACED_SECRET if _find_caution(key, old_value, None) else ""
             else:
                 continue
-            is_line_gone = before.is_stated and not after.is_stated
+            # A value that equals the built-in default is not listed, so `after` may know nothing of its line.
+            is_line_gone = before.is_stated and not after.is_stated and key not in stated
             yield SettingChange(key=key, old=old_value, new=after.value, is_line_gone=is_line_gone, caution=caution)
 
 

@@ -272,7 +272,7 @@ def advise_on_restarts(agents: Iterable[AgentProxy], apis: ClusterApis) -> str:
     with suppress(MesosctlError):
         definitions = specs.fetch_definitions(apis.marathon, apps)
         if down := [id for id, definition in definitions.items() if _stops_before_restart(definition)]:
-            lines.append(f"{', '.join(down)} will be down until the new instances run, and stay down if those fail.")
+            lines.append(f"Apps restart one at a time. These are down during their own turn: {', '.join(down)}")
     lines.append("If no second instance fits, as with a fixed port on one agent, scale the app to 0 and back.")
     return "\n    ".join(lines)
 

@@ -82,6 +82,7 @@ class SetProxy(StepsOperation):
 
     def preview(self, plan: Plan, context: ClusterReader) -> Plan:
         plan = super().preview(plan, context)
+        announce_outdated_apps(context, plan.report)
         if plan.report and not plan.pending:  # `apply` will not be called
             remaining_overrides.check_after_run(plan.changes[0].context, plan.report, self._overrides)
         return plan
@@ -156,6 +157,7 @@ class UnsetProxy(StepsOperation):
     def preview(self, plan: Plan, context: ClusterReader) -> Plan:
         announce_restored_proxies(context)
         plan = super().preview(plan, context)
+        announce_outdated_apps(context, plan.report)
         if not plan.pending and self._may_edit_inventory(context, plan.report):
             return replace(plan, pending=True, question="")  # only the offer is left
         return plan
@@ -241,24 +243,34 @@ def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: boo
             yield note
 
 
-def warn_of_outdated_apps(context: ClusterWriter) -> None:
-    """Warn about apps that still use the old proxy settings, if the operation has changed them on running agents."""
-    reports = context.change_log.reports
+def _list_agents_with_new_settings(context: ClusterReader, reports: Sequence[Report], status: Status) -> list[Host]:
+    """Return the installed agents whose proxy settings for new tasks have this status in one of the reports."""
     if any(report.interrupted for report in reports):
-        return
+        return []
 
     changed: set[str] = set()
     for report in reports:
         for name, host in report.hosts.items():
             results = (result for stage in host.stages for result in stage.results)
-            has_new_settings = any(
-                result.status is Status.CHANGED and result.resource in agent.RESOURCE_IDS for result in results
-            )
-            if has_new_settings and not host.failure:
+            if not host.failure and any(
+                item.status is status and item.resource in agent.RESOURCE_IDS for item in results
+            ):
                 changed.add(name)
 
     hosts_with_agent = {name for name, facts in context.facts.items() if agent.SERVICE in facts.enabled}
-    agents = [context.cluster.host(name) for name in sorted(changed & hosts_with_agent)]
+    return [context.cluster.host(name) for name in sorted(changed & hosts_with_agent)]
+
+
+def announce_outdated_apps(context: ClusterReader, dry_run: Report | None) -> None:
+    """Say before the question that running tasks will keep their proxy settings, if the plan changes those."""
+    agents = _list_agents_with_new_settings(context, [dry_run] if dry_run else [], Status.PENDING)
+    if any(context.facts[host.name].mesos.tasks for host in agents):
+        context.events.warn("note: running apps will keep the previous proxy settings until you restart them")
+
+
+def warn_of_outdated_apps(context: ClusterWriter) -> None:
+    """Warn about apps that still use the old proxy settings, if the operation has changed them on running agents."""
+    agents = _list_agents_with_new_settings(context, context.change_log.reports, Status.CHANGED)
     if not agents:
         return
 

@@ -18,7 +18,16 @@ find_agent() {
 
 agent_hides_login() { grep -qz '^MESOSCTL_PRIVATE_PROXY_LOGIN=.' "/proc/$agent/environ"; }
 
-agent_proxy() { proxy_variables <"/proc/$agent/environ"; }
+# agent_proxy: prints the agent's variables. One with runtime/agent/no_proxy.py takes no_proxy from its file.
+agent_proxy() {
+	_source=$(sed -zn 's/^MESOSCTL_PROXY_FILE=//p' "/proc/$agent/environ" | tr -d '\0')
+	if ls /opt/mesos/current/lib/mesosctl/lib/python*/site-packages/mesosctl/runtime/agent/no_proxy.py >/dev/null 2>&1 &&
+		_reread=$(proxy_of_file "$_source" | grep '^no_proxy='); then
+		{ proxy_variables <"/proc/$agent/environ" | grep -v '^no_proxy='; printf '%s\n' "$_reread"; } | sort
+	else
+		proxy_variables <"/proc/$agent/environ"
+	fi
+}
 
 # proxy_of_file PATH: prints the proxy's variables that a shell gets from reading the file.
 proxy_of_file() {

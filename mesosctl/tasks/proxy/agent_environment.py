@@ -8,6 +8,9 @@ exist, the agent's launcher reads /etc/profile.d/proxy.sh instead. So an operato
 `proxy.tools.profile`, and maintains that file by other means, still gives the agent a proxy.
 """
 
+import hashlib
+import re
+
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
@@ -21,7 +24,7 @@ _WITHOUT_PROXY = "# Written by mesosctl. The agent gets no proxy, because proxy.
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the desired state of the agent's file. The agent reads the file only when it starts."""
+    """Return the desired state of the agent's file. Any change restarts the agent, except one that it rereads."""
     tools = cluster.proxy.tools
     notify = (runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ()
 
@@ -29,10 +32,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if host.has(Role.AGENT) and cluster.proxy.configured and (tools.profile or tools.agent):
         own_names = no_proxy.list_own_names(cluster, facts.proxy_files)
         content = _render_variables(cluster, own_names) if tools.configures_agent else _WITHOUT_PROXY
+        if facts.proxy_files.agent_digest == _digest_without_no_proxy(content):
+            return [File(path=AGENT_PROXY_FILE, content=content, mode="0600", reread_by=notify, postponed=notify)]
         return [File(path=AGENT_PROXY_FILE, content=content, mode="0600", notify=notify)]
 
     may_have_file = host.has(Role.AGENT) or AGENT_PROXY_FILE in facts.ownership.paths
     return [FileReverted(path=AGENT_PROXY_FILE, notify=notify)] if may_have_file else []
+
+
+def _digest_without_no_proxy(content: str) -> str:
+    return hashlib.sha256(re.sub(r"(?m)^export no_proxy=.*\n", "", content).encode()).hexdigest()
 
 
 @once_per_cluster

@@ -159,13 +159,29 @@ def test_proxy_set_shows_the_alerts_that_it_rewrites_and_leaves_them_pending(clu
     assert "monitoring.retention 15 → 99" in plan(cluster)
 
 
+def test_proxy_unset_does_not_claim_that_the_inventory_has_lost_lines(cluster):
+    cluster.set("proxy", PROXY)
+    cluster.bootstrap()
+    said = cluster.bootstrap("--dry-run", command=["proxy", "unset"], expect=2)
+    assert f"proxy.http {PROXY} → unset" in " ".join(said.split())
+    assert "the line is gone" not in said
+
+
+@pytest.mark.parametrize("has_tasks", [True, False])
+def test_the_plan_says_that_running_apps_keep_the_old_proxy(cluster, has_tasks):
+    cluster.bootstrap()
+    change_facts(cluster, "a2", "mesos", tasks=("web.1",) if has_tasks else ())
+    cluster.set("proxy", PROXY)
+    assert ("running apps will keep the previous proxy" in cluster.bootstrap(command=["plan"], expect=2)) == has_tasks
+
+
 def test_a_role_that_returns_is_compared_with_its_last_settings(cluster):
     for monitors, retention in ((["m1"], 365), ([], 15)):
         cluster.set("monitors", monitors)
         cluster.set("monitoring.retention", retention)
         cluster.bootstrap()
     cluster.set("monitors", ["m1"])
-    assert plan(cluster)[1:] == ["monitoring.retention 365 → 15 (the line is gone)", "Older metrics will be deleted."]
+    assert plan(cluster)[1:] == ["monitoring.retention 365 → 15", "Older metrics will be deleted."]
 
 
 @pytest.mark.parametrize("line", ["secure", "remove a2 --force --start-empty"])
@@ -336,4 +352,4 @@ def test_the_advice_to_restart_says_which_apps_will_be_down(monkeypatch):
     }
     monkeypatch.setattr(proxy_processes, "find_outdated_apps", lambda *_: list(definitions))
     monkeypatch.setattr(proxy_processes.specs, "fetch_definitions", lambda *_: definitions)
-    assert "\n    /db, /single will be down until" in proxy_processes.advise_on_restarts([], Mock())
+    assert "down during their own turn: /db, /single\n" in proxy_processes.advise_on_restarts([], Mock())

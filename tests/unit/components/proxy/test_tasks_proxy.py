@@ -18,7 +18,7 @@ from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.facts.proxy import DOCKER_LOGIN_FILE, LOGIN_FILE
+from mesosctl.facts.proxy import DOCKER_LOGIN_FILE, LOGIN_FILE, ProxyFiles
 from mesosctl.inspection.proxy import proxy_present
 from mesosctl.inspection.proxy.proxy_exceptions import find_lost_entries
 from mesosctl.inventory.load import read, read_bytes
@@ -28,13 +28,14 @@ from mesosctl.model.proxy import Audience
 from mesosctl.model.user_account import UserAccount
 from mesosctl.resources.types import Block, File, FileReverted, Resource, Service
 from mesosctl.runtime.agent import container_proxy
+from mesosctl.runtime.agent.no_proxy import FILE_VARIABLE, reread_no_proxy
 from mesosctl.runtime.agent.proxy_login import withdraw_proxy_login
 from mesosctl.runtime.names import records
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import advice as proxy_advice
+from mesosctl.tasks.proxy import agent_environment, shells
 from mesosctl.tasks.proxy import configuration as proxy
-from mesosctl.tasks.proxy import shells
 from mesosctl.tasks.proxy.agent_environment import AGENT_PROXY_FILE
 from mesosctl.tasks.proxy.tools import maven, maven_settings, package_managers
 
@@ -128,6 +129,26 @@ def test_the_agent_has_its_own_file(tools: ProxyTools, has_proxy: bool) -> None:
     file = resources(cluster(tools=tools), host="a1")[f"file {AGENT_PROXY_FILE}"]
     assert ("export http_proxy=" in file.content, file.mode, file.notify) == (has_proxy, "0600", ("mesos-agent",))
     assert file.id not in resources(cluster(tools=tools), host="m1")
+
+
+def test_the_agent_follows_no_proxy_without_a_restart(tmp_path) -> None:
+    before, wiki = cluster(), cluster(no_proxy=NoProxy(hosts=("wiki",)))
+    path = tmp_path / "proxy.sh"
+    path.write_text(resources(before, host="a1")[f"file {AGENT_PROXY_FILE}"].content)
+    digest = subprocess.getoutput(f"grep -v '^export no_proxy=' {path} | sha256sum")[:64]
+    facts = replace(make_typical_facts("debian"), proxy_files=ProxyFiles(agent_digest=digest))
+
+    [file] = agent_environment.resources(wiki, wiki.host("a1"), facts)
+    assert file.notify == ()
+    [with_new_user] = agent_environment.resources(cluster(username="other"), wiki.host("a1"), facts)
+    assert with_new_user.notify == ("mesos-agent",)
+
+    environment = {FILE_VARIABLE: str(path), "no_proxy": "old"}
+    path.write_text(file.content)
+    assert [reread_no_proxy(environment), reread_no_proxy(environment)] == [True, False]
+    path.write_text("export no_proxy='damaged")
+    assert not reread_no_proxy(environment)
+    assert environment["NO_PROXY"].startswith("wiki,")
 
 
 def test_turning_the_profile_off_still_takes_the_proxy_from_the_agent() -> None:
