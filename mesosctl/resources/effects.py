@@ -56,6 +56,8 @@ def parse_effects(resource: Resource, message: str) -> tuple[HostEffect, ...]:
 
     if isinstance(resource, Link) and message == f"link to {resource.target}":
         return (HostEffect(Verb.LINK, f"{resource.path} to {resource.target}"),)
+    if message == "remove if empty":
+        return (HostEffect(Verb.REMOVE, f"{_describe_target(resource)}, if it is empty"),)
     if message == "put the original back":
         return (HostEffect(Verb.RESTORE, f"the original {_describe_target(resource)}"),)
     return (HostEffect(Verb.CHANGE, f"{resource.id}: {message.splitlines()[0]}"),)

@@ -14,7 +14,7 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 
 def format_access(access: AppAccess) -> Iterator[str]:
-    """Yield a line for each way to reach the app: its URLs, a curl command to try, its DNS name and its virtual IPs.
+    """Yield a line for each way to reach the app: its URLs, a curl command to try, and its VIPs or else its name.
 
     URLs that are known not to be served are left out, because `format_access_warnings` reports them.
     """
@@ -28,8 +28,8 @@ def format_access(access: AppAccess) -> Iterator[str]:
         yield f"URL: {_format_url(url)} (not confirmed)"
     if access.curl_command:
         yield f"try it without DNS: {access.curl_command}"
-    for name in access.names[:1]:
-        yield f"name: {name}"
+    if access.names and not access.vips:
+        yield f"name: {access.names[0]}"
     for vip in access.vips:
         yield f"VIP: {vip}"
 

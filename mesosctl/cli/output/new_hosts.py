@@ -35,17 +35,19 @@ class StageTally:
         if host in self.hosts:
             self._succeeded[host], self._ended = not failure, time.monotonic()
 
-    def format_line(self, all_hosts: Sequence[str]) -> str:
-        """Return a line such as `Stage 3 of 9: installed the software on 2 hosts (45 s)`, or "" if none is due."""
-        if changed := [host for host in all_hosts if host in self._changed and self._succeeded.get(host)]:
-            duration = format_duration(self._ended - self._begun, tenths=True)
-            return self.label(f"{OUTCOME_BY_STAGE[self.stage]} {format_on_hosts(changed, len(all_hosts))} ({duration})")
+    def describe_outcome(self, all_hosts: Sequence[str]) -> str:
+        """Return a text such as `installed the software on 2 hosts (45 s)`, or "" if no new host has changed."""
+        changed = [host for host in all_hosts if host in self._changed and self._succeeded.get(host)]
+        if not changed:
+            return ""
+        duration = format_duration(self._ended - self._begun, tenths=True)
+        return f"{OUTCOME_BY_STAGE[self.stage]} {format_on_hosts(changed, len(all_hosts))} ({duration})"
 
-        # A silent stage would leave a gap in the numbers.
-        is_idle = self._succeeded and all(self._succeeded.values()) and len(self.hosts) == len(all_hosts)
-        return self.label(f"nothing to do ({self.stage})") if is_idle and self._position else ""
+    def format_line(self, all_hosts: Sequence[str]) -> str:
+        """Return the outcome with the stage's position in front, or "" if there is no outcome."""
+        outcome = self.describe_outcome(all_hosts)
+        return self.label(outcome if self._position else outcome[:1].upper() + outcome[1:]) if outcome else ""
 
     def label(self, text: str) -> str:
-        """Return the text with the stage's position in front."""
-        line = f"{self._position}: {text}" if self._position else text
-        return line[0].upper() + line[1:]
+        """Return the text with the stage's position in front, as in `Stage 3 of 9: TEXT`."""
+        return f"{self._position.capitalize()}: {text}" if self._position else text

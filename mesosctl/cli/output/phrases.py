@@ -9,10 +9,18 @@ from collections.abc import Sequence
 from mesosctl.model.report import Result, StageNumbers, Status, Verb
 from mesosctl.support.text import host_list, plural
 
+_IRREGULAR_PAST = {"stop": "stopped", "forget": "forgot", "keep": "kept", "leave": "left", "no": "no"}
+"""The past tense of the words that begin a change's description, unless it just adds `ed`. `no` is in `no longer`."""
+
 
 def describe_change(result: Result) -> str:
     """Return what a pending change will do, or in the past tense what a finished one did."""
     is_done = result.status is Status.CHANGED
+    purpose = result.purpose
+    if result.message == Verb.REVERT and purpose and purpose.undo and not (purpose.action or purpose.lists_commands):
+        # This command exists only to be reverted, so its purpose says exactly what that does.
+        verb, _, rest = purpose.undo.partition(" ")
+        return f"{_to_past_tense(verb) if is_done else verb} {rest}"
     if not result.effects and result.message:
         return f"{result.resource}: {result.message}"
     if not result.effects:
@@ -23,8 +31,8 @@ def describe_change(result: Result) -> str:
     )
 
 
-def _to_past_tense(verb: Verb) -> str:
-    return "stopped" if verb is Verb.STOP else f"{verb.removesuffix('e')}ed"
+def _to_past_tense(verb: str) -> str:
+    return _IRREGULAR_PAST.get(verb) or f"{verb.removesuffix('e')}ed"
 
 
 def get_added_kind(result: Result) -> str:

@@ -127,7 +127,9 @@ def _add_detail(line: PlanLine, host: str, result: Result, own_paths: Collection
     line.details.setdefault(detail, set()).add(host)
 
     is_own = bool(block) or any(effect.target in own_paths for effect in result.effects)
-    if not (_is_addition(result) or (is_own and result.purpose.covers_own_files)):
+    # Undoing removes only mesosctl's own files, and restores the originals.
+    is_undone_file = result.undoes_purpose and not is_command
+    if not (_is_addition(result) or is_undone_file or (is_own and result.purpose.covers_own_files)):
         line.notable_details.add(detail)
 
 

@@ -52,7 +52,7 @@ class StageLog:
     Slow steps, and the first failure of each kind, are printed immediately. A step is a host's work on one resource,
     such as installing a package. Only steps that may take long are reported to `resource_started`.
 
-    New hosts get one line for the whole stage instead of their changes.
+    New hosts get one line for the whole stage instead of their changes. A stage that changes nothing prints nothing.
     """
 
     def __init__(self, hosts: Sequence[str], stages: Sequence[Stage] = ()) -> None:
@@ -63,7 +63,6 @@ class StageLog:
         self._tally = StageTally()
         self._stage = ""
         self._has_heading = False
-        self._has_results = False
         self._changes: dict[Result, set[str]] = {}
         """The changes of the current stage, each with the hosts that have made it."""
         self._failed_hosts: dict[tuple[str, str], list[str]] = {}
@@ -85,7 +84,7 @@ class StageLog:
         # time, so that a majority stays up.
         if stage != self._stage:
             self.close()
-            self._stage, self._has_heading, self._has_results = stage, False, False
+            self._stage, self._has_heading = stage, False
             self._tally = StageTally(stage, format_stage_position(stage, self._numbers), self._new_hosts)
 
     def host_started(self, host: str, stage: str) -> None: ...
@@ -103,7 +102,6 @@ class StageLog:
     def result(self, host: str, stage: str, result: Result) -> None:
         self.stage_started(stage, [host])
         self._end_step(host)
-        self._has_results = True
         if host in self._tally.hosts:
             self._tally.add_result(host, result)
         elif result.status in CHANGE_STATUSES:
@@ -136,17 +134,10 @@ class StageLog:
                 outcome = "interrupted" if cause == "interrupted" else _colour_status(Status.FAILED)
                 self._print(f"{outcome} like {first} {self._format_hosts(set(others))}")
 
-        if line := self._tally.format_line(self._hosts):
+        if self._has_heading and (outcome := self._tally.describe_outcome(self._hosts)):
+            self._print(outcome)
+        elif line := self._tally.format_line(self._hosts):
             log_line(wrap_message(line))
-        elif self._has_results and not self._has_heading and format_stage_position(self._stage, self._numbers):
-            # A silent stage would leave a gap in the numbers.
-            self._has_heading = True
-            log_line(wrap_message(f"{self._format_heading()}: nothing to do"))
-
-    def _format_heading(self) -> str:
-        heading = format_stage_heading(self._stage, self._titles)
-        position = format_stage_position(self._stage, self._numbers)
-        return f"{heading}, {position}" if position else heading
 
     def _end_step(self, host: str) -> None:
         """Record that a host has finished its step. Cancel the step's timer if no other host is still in that step."""
@@ -171,7 +162,7 @@ class StageLog:
         with self._print_lock:
             if not self._has_heading:
                 self._has_heading = True
-                log_line(self._format_heading())
+                log_line(self._tally.label(format_stage_heading(self._stage, self._titles)))
             log_line(wrap_message(f"  {line}"))
 
 

@@ -36,7 +36,7 @@ def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
     accepted_mistakes = [mistake for mistake in verdict.mistakes if mistake.code in accepted]
     for finding in (*accepted_mistakes, *verdict.warnings):
         text = ": ".join(filter(None, ("warning", finding.id, describe_finding(finding))))
-        echo(f"{text}; {finding.fix}" if finding.fix else text, escape=True, colour="yellow", err=True)
+        echo(f"{text}; {finding.fix}" if finding.fix else text, wrap=True, escape=True, colour="yellow", err=True)
 
 
 def build_verdict_document(verdict: Verdict) -> dict[str, object]:
@@ -72,12 +72,9 @@ def _describe_consequences(
         yield f"{url} {will} be served", None
     for port in consequences.ports.gained:
         yield f"the service port {port} {will} be served", None
-    if consequences.names.gained:
-        name, *aliases = consequences.names.gained
-        note = f" (use this name; {', '.join(aliases)} {will} work too)" if aliases else ""
-        yield f"{name} {will} resolve{note}", None
-    for vip in consequences.vips.gained:
-        yield f"{vip} {will} resolve", None
+    # A VIP also gives clients the port, so the DNS name matters only to an app without one.
+    for name in consequences.vips.gained or consequences.names.gained[:1]:
+        yield f"{name} {will} resolve", None
     for volume in consequences.volumes.gained:
         yield f"the volume {volume} {will} be created", None
 

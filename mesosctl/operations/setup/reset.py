@@ -38,7 +38,8 @@ from mesosctl.operations.setup import first_container
 from mesosctl.operations.storage import mounted_folders
 from mesosctl.problems import Problem, refusals
 from mesosctl.resources.program import STATE_DIR, format_entries
-from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
+from mesosctl.resources.purposes import with_purpose
+from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Packages, Resource, ServiceRemoved
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage, identity, selinux
 from mesosctl.tasks.component import Component
@@ -55,10 +56,14 @@ from mesosctl.tasks.zookeeper.members import get_server_data
 # The stages that only a reset has.
 TASKS = Stage("tasks", "Tasks of the agents", ())
 FORMER_SERVICES = Stage("former", "Services of removed roles", ())
-LEFTOVERS = Stage("earlier", "Files of removed roles and settings", ())
+LEFTOVERS = Stage("earlier", "Remaining files and folders", ())
 RELEASES = Stage("releases", "Releases of Mesos", ())
 DATA = Stage("data", "Data and logs", ())
 NOTES = Stage("notes", "mesosctl's records on the host", ())
+
+_LEFTOVERS_PURPOSE = Purpose(
+    Topic.CLUSTER, undo="remove mesosctl's remaining files and empty folders", lists_commands=True
+)
 
 KEY_KEPT_NOTE = "the operator's key was kept, because mesosctl could not log in without it"
 _KEY_REMOVAL_ADVICE = "To remove the key with a login by password, run `reset` again with -k (--ask-password)"
@@ -390,7 +395,7 @@ def _list_former_services(cluster: Cluster, host: Host, facts: Facts) -> list[Re
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages, releases, folders and files that earlier roles and settings may have left on a host.
 
-    A resource is omitted if the ordinary stage `packages` or `configure` already undoes it.
+    A resource is omitted if an ordinary stage already undoes it.
     """
     present = [
         item
@@ -418,7 +423,14 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     # Leave out what the ordinary stages undo. Their commands count only if they have a `revert`. The dict below removes
     # duplicates.
     undone_elsewhere = {item.id for item in present if not isinstance(item, Command) or item.revert}
-    return list({item.id: item for item in resources if item.id not in undone_elsewhere}.values())
+    undone_elsewhere |= {
+        item.id
+        for component in COMPONENTS
+        for item in tasks.resources_of(tasks.get_stage(component.stage), cluster, host, facts)
+        if isinstance(item, File | FileReverted)
+    }
+    leftovers = {item.id: item for item in resources if item.id not in undone_elsewhere}
+    return with_purpose(_LEFTOVERS_PURPOSE, leftovers.values())
 
 
 def _list_last_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

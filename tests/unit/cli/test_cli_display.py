@@ -255,7 +255,7 @@ class TestSharedFailures:
         summary.show_text(report(*(host(name, failure=self.fail(name)) for name in self.NAMES)))
 
         assert capsys.readouterr().out.splitlines() == [
-            "The agents (agents), stage 8 of 9",
+            "Stage 8 of 9: The agents (agents)",
             "  a1: failed in the stage agents: service mesos-agent: no master leads [no-master]",
             "  failed like a1 on a2-a57",
             "",

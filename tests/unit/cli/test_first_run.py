@@ -39,10 +39,11 @@ def test_a_pipe_has_details_only_of_installed_hosts_and_failures(capsys):
     with closing(StageLog(NAMES)) as log:
         play(log)
     assert strip_times(capsys.readouterr().out) == [
-        "Software (packages), stage 1 of 2",
+        "Stage 1 of 2: Software (packages)",
         "  broken: failed in the stage packages: cannot install a: E: No room [resource]",
         "  applied: a detail on old",
-        *STAGE_LINES,
+        "  installed the software on new",
+        STAGE_LINES[1],
     ]
 
 
@@ -52,6 +53,14 @@ def test_the_lines_outlast_the_live_table(prints_stages):
     with draw_live(board, stream, prints_stages=prints_stages):
         play(board)
     assert strip_times(stream.getvalue()) == (STAGE_LINES if prints_stages else [])
+
+
+def test_a_stage_without_changes_prints_nothing(capsys):
+    with closing(StageLog(NAMES)) as log:
+        log.stages_numbered(StageNumbers({"packages": 1, "agents": 2}, total=2))
+        log.result("old", "packages", Result(resource="a detail", status=Status.OK))
+        log.host_finished("old", "packages", None)
+    assert capsys.readouterr().out == ""
 
 
 def test_bootstrap_tells_the_display_which_hosts_are_new(mesosctl):

@@ -21,12 +21,12 @@ def test_a_tcp_port_is_not_called_a_url():
     ]
 
 
-def test_one_of_two_dns_names_is_recommended():
-    consequences = Consequences(
-        id="/shop/web", kind="app", action="create", names=GainedAndLost(("web-shop", "web.shop"), ())
-    )
+@pytest.mark.parametrize(("vips", "shown"), [((), "web-shop"), (("web.l4lb:80",), "web.l4lb:80")])
+def test_only_the_name_to_use_is_announced(vips, shown):
+    names = GainedAndLost(("web-shop", "web.shop"), ())
+    consequences = Consequences(id="/shop/web", kind="app", action="create", names=names, vips=GainedAndLost(vips, ()))
     ((line, _),) = _describe_consequences(consequences, "will")
-    assert line == "web-shop will resolve (use this name; web.shop will work too)"
+    assert line == f"{shown} will resolve"
 
 
 @pytest.mark.parametrize(("key", "words"), [("secure", "sets this key to `moving`"), ("ingresses", "with `hosts`")])

@@ -6,13 +6,14 @@ from functools import partial
 import click
 import pytest
 
+from mesosctl.cli.output.phrases import describe_change
 from mesosctl.cli.output.plan_overview import MAX_FULL_LINES, MAX_MINOR_DETAILS, format_effects, format_overview
 from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.purpose import UNMENTIONED, Brief, Purpose, Topic
-from mesosctl.model.report import HostReport, Report, StageResult
+from mesosctl.model.report import HostReport, Report, StageResult, Status
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Block, Command, File, FileReverted, Link, Packages, Service
+from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Link, Packages, Service
 from mesosctl.tasks import selinux
 from mesosctl.tasks.purposes import MESOS_FILE
 
@@ -89,7 +90,6 @@ def test_a_long_plan_merges_routine_lines_and_keeps_all_others():
         "  configure theirs on h1",
         "    change /theirs on h1",
         "  remove old on h1",
-        "    remove /old on h1",
         "System settings",
         "  disable the older proxy in /etc/apt/apt.conf:3 on h1",
         "Access",
@@ -130,6 +130,19 @@ def test_a_purpose_is_undone_by_reset_and_by_removing_all_its_files():
     assert show(plan_host("h1", [(make_file("/a"), "remove")], revert=True))[1] == "  remove its configuration on h1"
     assert show(plan_host("h1", [removal]))[1] == "  remove its configuration on h1"
     assert show(plan_host("h1", [removal, (make_file("/b"), None)]))[1] == "  configure it on h1"
+
+
+def test_a_reset_lists_what_it_undoes_instead_of_each_file():
+    files = [(make_file(f"/{number}"), "remove") for number in range(MAX_MINOR_DETAILS + 1)]
+    assert show(plan_host("h1", files, revert=True)) == ["Cluster configuration", "  remove its configuration on h1"]
+
+
+def test_a_reset_is_logged_in_the_users_words():
+    deletion = Command(name="files", check="", apply="", purpose=Purpose(Topic.DATA, undo="delete the data"))
+    host = plan_host("h1", [(deletion, "revert"), (Directory(path="/d"), "remove if empty")], revert=True)
+    command, directory = host.stages[0].results
+    assert describe_change(replace(command, status=Status.CHANGED)) == "deleted the data"
+    assert describe_change(directory) == "remove directory /d, if it is empty"
 
 
 def test_a_change_without_a_purpose_is_listed_under_its_stage():

@@ -1,4 +1,4 @@
-"""A command numbers its stages from 1 to the last, without gaps, however many runs it makes."""
+"""A command numbers its stages once, however many runs it makes, and prints only those that change something."""
 
 import re
 
@@ -11,16 +11,17 @@ __all__ = ["hosts", "master", "mesosctl"]  # fixtures
 
 def assert_counts_once(screen, *, has_total):
     positions = re.findall(r"(?:, s|\bS)tage (\d+)(?: of (\d+))?", screen)
-    assert len(positions) > 1
-    assert [int(number) for number, _ in positions] == list(range(1, len(positions) + 1))
-    assert {int(total) for _, total in positions if total} == ({len(positions)} if has_total else set())
+    numbers = [int(number) for number, _ in positions]
+    totals = {int(total) for _, total in positions if total}
+    assert len(numbers) > 1
+    assert numbers == sorted(set(numbers))
+    assert len(totals) == has_total
+    assert all(total >= numbers[-1] for total in totals)
 
 
-def test_a_single_run_ends_at_its_total(mesosctl):
-    for line in ("bootstrap -y", "bootstrap -y", "bootstrap -y -v", "stop-cluster -y", "reset --yes-really demo"):
-        screen = mesosctl(line).out
-        assert_counts_once(screen, has_total=True)
-        assert "stage 1 of" in screen.lower()
+def test_a_single_run_has_a_total(mesosctl):
+    for line in ("bootstrap -y", "bootstrap -y -v", "stop-cluster -y", "reset --yes-really demo"):
+        assert_counts_once(mesosctl(line).out, has_total=True)
 
 
 @pytest.mark.parametrize(("line", "has_total"), [("secure --rotate -y", False), ("remove a1 -y", True)])
