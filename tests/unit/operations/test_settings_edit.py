@@ -170,7 +170,8 @@ def test_proxy_unset_does_not_claim_that_the_inventory_has_lost_lines(cluster):
 @pytest.mark.parametrize("has_tasks", [True, False])
 def test_the_plan_says_that_running_apps_keep_the_old_proxy(cluster, has_tasks):
     cluster.bootstrap()
-    change_facts(cluster, "a2", "mesos", tasks=("web.1",) if has_tasks else ())
+    for name in cluster.hosts:
+        change_facts(cluster, name, "mesos", tasks=("web.1",) if has_tasks else ())
     cluster.set("proxy", PROXY)
     assert ("running apps will keep the previous proxy" in cluster.bootstrap(command=["plan"], expect=2)) == has_tasks
 
