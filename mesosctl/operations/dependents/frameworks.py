@@ -33,6 +33,10 @@ def find_refusals(context: ClusterReader) -> list[Problem]:
     # Only the leader answers with frameworks. Without a leader, none is connected.
     responses = (unpack_json_object(answer.first("frameworks")) for answer in answers.values())
     frameworks = [framework for response in responses for framework in response.get("frameworks", ())]
+    # A change of Marathon's principal has a safety check of its own.
+    marathons = filter(None, (host_facts.mesos.marathon for host_facts in facts.values()))
+    marathon_principals = {marathon.flags.get("mesos_authentication_principal") for marathon in marathons}
+    frameworks = [framework for framework in frameworks if framework.get("principal") not in marathon_principals]
 
     lockouts: dict[str, None] = {}
     for host in (host for host in selected if host.name in answers):
