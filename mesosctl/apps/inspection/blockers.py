@@ -146,7 +146,7 @@ class Sharing:
             reason=list_some(uses, "frameworks"),
             fix="wait for those tasks to end, add an agent, or stop them with "
             f"`mesosctl framework remove {choose_reference(users[0], self._frameworks)}`. "
-            "A `limit` under `frameworks` in the inventory keeps room for apps",
+            "To keep room for apps, set or lower its `limit` under `frameworks` in the inventory",
             is_full=True,
         )
 

@@ -126,13 +126,19 @@ class ClusterConnection(ClusterApis):
                 "If you have no cluster yet, start one on this machine: mesosctl dev --detach",
             ) from None
 
-        cluster = load.load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
+        cluster = self._load_inventory(path)
         # Fetch the cluster's passwords and certificates if this machine has none. Also fetch them during a rotation.
         # Outside a rotation, an outdated copy causes a TLS error, which triggers `_reconnect_with_new_secrets`. During
         # a rotation there is no such error, because the old CA stays valid, but the password may already have changed.
         if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
             return self._refresh_secrets(cluster)
         return cluster
+
+    def _load_inventory(self, path: Path, state_dir: Path | None = None) -> DeclaredCluster:
+        """Read the inventory. Of its secrets, only those for SSH are needed, and only with `--via-ssh`."""
+        return load.load_inventory(
+            path, require_secrets=self._via_ssh, uses_proxy=False, copies_secrets=False, state_dir=state_dir
+        )
 
     def _connect_to_server(self, url: str, login: Login | None) -> HttpClient:
         try:
@@ -151,7 +157,7 @@ class ClusterConnection(ClusterApis):
         if self._ca_file or not cluster.vault:
             return cluster
 
-        reload = functools.partial(load.load_inventory, cluster.path, require_secrets=self._via_ssh, uses_proxy=False)
+        reload = functools.partial(self._load_inventory, cluster.path)
         # Several threads may get here at once, because the agents are contacted in parallel.
         with self._refresh_lock:
             if not self._refreshed_cluster:

@@ -295,8 +295,9 @@ frameworks:
             ("nightly", "unregistered", None, ["batch"]),
         ]
 
-    def test_credentials_need_no_other_frameworks_secret(self, declared: DeclaredCluster) -> None:
-        words = shlex.split(run("framework", "credentials", "spark").stdout)
+    @pytest.mark.parametrize("options", [[], ["--via-ssh"]])
+    def test_credentials_need_no_other_frameworks_secret(self, declared: DeclaredCluster, options: list[str]) -> None:
+        words = shlex.split(run("framework", "credentials", "spark", *options).stdout)
         assert dict(word.split("=", 1) for word in words if word != "export") == {
             "MESOS_MASTER": "zk://127.0.0.1:2181/mesos",
             "MESOS_MASTER_URLS": "https://127.0.0.1:5050",
