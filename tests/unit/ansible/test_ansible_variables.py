@@ -47,6 +47,7 @@ def test_a_host_outside_the_groups_has_no_role() -> None:
         ({"zookeeper": {"heap": -1}}, {}, "mesosctl_cluster.zookeeper.heap: -1 is out of range"),
         ({"hosts": {}}, {}, "mesosctl_cluster.hosts: the hosts come from Ansible's groups"),
         ({"slaves": ["x"]}, {}, "mesosctl_cluster.slaves: the hosts come from Ansible's groups"),
+        ({"extends": "common.yaml"}, {}, "mesosctl_cluster.extends: only an inventory file can extend another"),
         ("text", {}, "mesosctl_cluster: this is not a mapping"),
         ({}, {"alpha": {"ansible_port": 99999}}, "ansible_port of alpha: "),
         ({}, {"alpha": {"mesosctl_host": {"zookeeper_id": "x"}}}, "mesosctl_host.zookeeper_id of alpha: "),

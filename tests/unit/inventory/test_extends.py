@@ -8,6 +8,7 @@ from mesosctl.ansible.inventory import AnsibleInventory
 from mesosctl.errors import RefusedError
 from mesosctl.inventory import edit, proxy_edit
 from mesosctl.inventory.effective import list_effective_settings
+from mesosctl.inventory.extends import read_with_shared_files
 from mesosctl.inventory.load import Loaded, read, read_bytes
 from mesosctl.model import DeclaredCluster, ProxyUrl
 from mesosctl.model.record import Member
@@ -40,6 +41,7 @@ def list_values(cluster: DeclaredCluster) -> dict[str, object]:
 
 
 def assert_equivalent(text: bytes, single_file: str) -> None:
+    # Without `secure`, no values are generated.
     expected = load(f"name: prod\nsecure: false\n{single_file}".encode())
     assert list_values(load(b"secure: false\n" + text)) == list_values(expected)
 
@@ -78,6 +80,12 @@ def test_mappings_merge_and_other_values_replace(shared, own, merged):
     assert_equivalent(INVENTORY.read_bytes(), f"{merged}\n{HOSTS}")
 
 
+def test_a_cluster_changes_one_limit_of_a_shared_framework():
+    shared = "frameworks: {spark: {role: batch, limit: {cpus: 8, mem: 512}}}"
+    values = list_values(write(shared, "frameworks: {spark: {limit: {cpus: 2}}}\n").cluster)
+    assert [values[f"frameworks.spark.{key}"] for key in ("role", "limit.cpus", "limit.mem")] == ["batch", 2, 512]
+
+
 def test_each_file_of_a_chain_has_its_own_folder_and_lines():
     Path("site").mkdir()
     Path("site/base.yaml").write_text("ssh: {key: id, password: 'file:password'}\npackages: [a1]\n")
@@ -93,6 +101,8 @@ def test_each_file_of_a_chain_has_its_own_folder_and_lines():
     ]
     assert host.ssh.password.reveal() == "hidden"
     assert "/site/password'" in AnsibleInventory(loaded.cluster).build_host_variables(host)["ansible_password"]
+
+    assert read_with_shared_files(INVENTORY) == [path.read_bytes() for path in (INVENTORY, *loaded.shared)]
 
     settings = list_effective_settings(loaded.cluster, loaded.positions)
     origins = {setting.key: setting.describe_origin(INVENTORY) for setting in settings}
