@@ -1,6 +1,5 @@
 """docs/framework.md from top to bottom, on a secured cluster. The commands and the code are taken from the page."""
 
-import json
 import os
 import re
 import shlex
@@ -71,8 +70,9 @@ def cluster(make_lab, tmp_path_factory):
 
     (command,) = re.findall(r"\$\(mesosctl (.*)\)", example("eval"))
     with pytest.MonkeyPatch.context() as patch:
-        for name, value in json.loads(made.mesosctl(*command.split(), "-o", "json").stdout)["variables"].items():
-            patch.setenv(name, value)
+        for line in made.mesosctl(*command.split()).stdout.splitlines():
+            _export, assignment = shlex.split(line)
+            patch.setenv(*assignment.split("=", 1))
         yield made
 
 
