@@ -427,7 +427,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
         item.id
         for component in COMPONENTS
         for item in tasks.resources_of(tasks.get_stage(component.stage), cluster, host, facts)
-        if isinstance(item, File | FileReverted)
+        if isinstance(item, File | FileReverted) or (isinstance(item, Command) and item.revert)
     }
     leftovers = {item.id: item for item in resources if item.id not in undone_elsewhere}
     return with_purpose(_LEFTOVERS_PURPOSE, leftovers.values())

@@ -298,6 +298,16 @@ class TestReset:
         found = self.resources(inventory, reset.FORMER_SERVICES, installed=services)
         assert list(found) == ["service zookeeper", "service mesos-master"]
 
+    def test_what_a_service_stage_undoes_is_not_listed_again(self, inventory: Path) -> None:
+        paths = frozenset({"/etc/mesos-names", "/etc/mesos-names/settings.json", "/etc/mesos-names/network"})
+        cluster = load_inventory(inventory)
+        facts = make_typical_facts("debian")
+        facts = replace(facts, ownership=replace(facts.ownership, paths=paths))
+        agent = replace(cluster.with_role(Role.AGENT)[0], with_names=True)
+        ids = {item.id for item in reset._list_leftovers(cluster, agent, facts)}
+        assert "directory /etc/mesos-names" in ids
+        assert not ids & {"file /etc/mesos-names/settings.json", "network of mesos-names"}
+
     def test_files_of_former_roles_and_settings_are_removed(self, inventory: Path) -> None:
         packages = ("libzookeeper-java", "docker.io")
         found = self.resources(
