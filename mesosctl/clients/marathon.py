@@ -34,7 +34,8 @@ from mesosctl.clients.answers import (
 )
 from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, make_marathon_error
 from mesosctl.errors import MesosctlError
-from mesosctl.shared.marathon_model.answers import ports, verdict
+from mesosctl.shared.marathon_model.answers import ports, release, verdict
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseStatus
 from mesosctl.shared.marathon_model.answers.origin import BUILDREF, RELEASE_HEADER
 from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability, TaskListener
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
@@ -261,6 +262,20 @@ class MarathonClient:
         except NotFound, NoSuchMethod, Forbidden:
             return None
         return decode_answer(self._parse_json(answer), verdict.Verdict, self.url)
+
+    def send_release(self, change: verdict.Change, check: StartupCheck) -> Deployment | None:
+        """Begin a release of apps, pods and groups. Return None for Apache Marathon and 0.12.0, which cannot."""
+        try:
+            return self._request_change("POST", release.PATH, msgspec.to_builtins(change), {}, check)
+        except NotFound, NoSuchMethod:
+            return None
+
+    def release_members(self, id: str) -> Mapping[str, ReleaseStatus]:
+        """Return the state of a release by app id, also for the apps that its rollback has removed. It may be empty."""
+        try:
+            return self._get(release.ReleaseAnswer, f"{release.PATH}/{quote(id)}").apps
+        except NotFound:
+            return {}
 
     def create(self, definition: Spec, *, force: bool = False, check: StartupCheck | None = None) -> Deployment:
         """Create an app. Raises Exists if its id is taken."""

@@ -18,7 +18,7 @@ from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance, build_states
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
-from mesosctl.shared.marathon_model.own_labels import RESTARTED, SUSPENDED
+from mesosctl.shared.marathon_model.own_labels import BY_ROLLBACK, RESTARTED, SUSPENDED
 
 MAX_SINGLE_LOOKUPS = 10
 """The most apps or pods that are fetched with a request each. More than these are picked from one listing."""
@@ -89,7 +89,7 @@ def suspend_for_rollback(spec: Spec) -> Spec:
 
     When the user next deploys the app, `build_replacement` sees the label and starts the app again.
     """
-    return {**with_instances(spec, 0), "labels": {**labels_of(spec), SUSPENDED: "rollback"}}
+    return {**with_instances(spec, 0), "labels": {**labels_of(spec), SUSPENDED: BY_ROLLBACK}}
 
 
 def is_suspended_by_rollback(spec: Spec) -> bool:

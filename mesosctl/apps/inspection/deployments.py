@@ -136,14 +136,14 @@ def are_locked_only_by_first_start(marathon: MarathonClient, ids: Collection[str
     return not any(state.instances for state in fetch_app_states(marathon, preexisting).values())
 
 
-def refuse_rollback_that_loses_volumes(marathon: MarathonClient, deployment: DeploymentAnswer) -> None:
-    """Raise RefusedError if undoing the deployment would destroy an app or a pod that has persistent volumes."""
-    for id in deployment.created:
-        if specs.has_volumes(specs.fetch_definition(marathon, id)):
+def refuse_rollback_that_loses_volumes(apps: Iterable[AppState]) -> None:
+    """Raise RefusedError if any of these apps and pods, which a cancellation would destroy, has persistent volumes."""
+    for app in apps:
+        if specs.has_volumes(app.spec):
             raise RefusedError(
-                f"rolling back would destroy {id} and release its persistent volumes",
-                fix=f"suspend it (mesosctl app scale {id} 0 --force), end the deployment as it is (--keep), "
-                f"or destroy it (mesosctl app destroy {id})",
+                f"rolling back would destroy {app.id} and release its persistent volumes",
+                fix=f"suspend it (mesosctl app scale {app.id} 0 --force), end the deployment as it is (--keep), "
+                f"or destroy it (mesosctl app destroy {app.id})",
             )
 
 

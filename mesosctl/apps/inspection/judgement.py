@@ -103,7 +103,7 @@ class FailureDetector:
         if snapshot.outage:  # Marathon did not respond, so the snapshot is out of date.
             return {}
 
-        for id, release in snapshot.releases.items():
+        for id, release in (*snapshot.releases.items(), *snapshot.removed.items()):
             self._check_verdict(snapshot, id, release)
 
         seconds_left = {}
@@ -138,11 +138,11 @@ class FailureDetector:
 
     def _check_verdict(self, snapshot: Snapshot, id: str, release: ReleaseStatus) -> None:
         """Raise an error if Marathon reports that the release of the app `id` has ended without success."""
-        is_undone = snapshot.apps[id].is_release_undone
+        is_undone = id in snapshot.removed or snapshot.apps[id].is_release_undone
         has_failed = is_undone or (release.state == ReleaseState.FAILED and not self._is_resumed)
 
         if has_failed and release.symptom:
-            if release.failed_app in snapshot.apps:
+            if release.failed_app in {*snapshot.apps, *snapshot.removed, *self._definitions}:
                 raise ReleaseFailed(release.failed_app, ReleaseFailure(release.symptom, release.reason))
             reason = f"was released together with {release.failed_app}, and that {release.reason}"
             raise ReleaseFailed(id, ReleaseFailure(replace(release.symptom, task_id=""), reason))

@@ -61,6 +61,8 @@ class Snapshot:
     is_timeout_paused: bool = False
     releases: Mapping[str, ReleaseStatus] = field(default_factory=dict)
     """Marathon's record of the awaited release, by app id. An app is missing if the leader does not judge it."""
+    removed: Mapping[str, ReleaseStatus] = field(default_factory=dict)
+    """The same for the new apps that the release's rollback has removed."""
     replaced: tuple[str, ...] = ()
     """The apps that someone else has changed or destroyed during the wait."""
 
@@ -73,7 +75,7 @@ class Snapshot:
     @property
     def undone(self) -> list[str]:
         """The apps whose awaited release Marathon is rolling back, or has rolled back."""
-        return [id for id in self.releases if self.apps[id].is_release_undone]
+        return [*(id for id in self.releases if self.apps[id].is_release_undone), *self.removed]
 
     @property
     def is_rolling_back(self) -> bool:
@@ -347,6 +349,7 @@ class _Poller:
             # Read the deployments first, so that the apps' state is never older than the deployments' progress.
             current = self._marathon.deployments()
             apps = fetch_app_states(self._marathon, self._ids, current)
+            removed = self._fetch_removed(apps)
         except (TransportError, Unavailable) as error:
             raise_if_refused(error)
             return replace(self._last, actions=(), outage=error.what)
@@ -388,9 +391,17 @@ class _Poller:
             actions=actions,
             begun=self._last.begun,
             releases=releases,
+            removed=removed,
             replaced=replaced,
         )
         return self._last
+
+    def _fetch_removed(self, apps: Collection[str]) -> dict[str, ReleaseStatus]:
+        """Return the records of the awaited apps that are not among `apps`, because a rollback has removed them."""
+        missing = set(self._ids).difference(apps)
+        deployments = self._deployments if missing and not self._awaits_destruction else ()
+        members = (member for one in deployments for member in self._marathon.release_members(one.id).items())
+        return {id: release for id, release in members if id in missing}
 
     def check_not_replaced(self, snapshot: Snapshot) -> None:
         """Raise DeploymentReplaced if an app has been destroyed, or has got a new version, since the first poll."""

@@ -97,8 +97,6 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
         changes = tuple(replace(change, based_on=tree.versions.get(change.id, "")) for change in (*desired, *pruned))
         plan = ApplyPlan(changes=changes, groups=tuple(tree.find_group_changes()), pruned_groups=tuple(groups_to_prune))
-        # Have Marathon validate the `desired` changes in a dry run. Then divide the changes into waves, so that each
-        # app is deployed after the apps that it depends on.
         plan = complete_plan(
             plan,
             tree,
@@ -109,10 +107,6 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             changes_to_validate=desired,
         )
         plan = replace(plan, warnings=(*plan.warnings, *_describe_kept_volumes(tree)))
-        if len(plan.waves) > 1 and not self.options.wait:
-            plan = replace(
-                plan, warnings=(*plan.warnings, "with --no-wait, dependencies that involve pods are ignored")
-            )
 
         if self.jobs and not plan.refusal:
             jobs = self._make_jobs_operation().plan(connection)

@@ -27,7 +27,7 @@ class RollbackResult(StrEnum):
     SUSPENDED = "suspended"
     """The app was new, but has persistent volumes, so it was only scaled to zero."""
     KEPT = "kept"
-    """The app was left alone, because the release added persistent volumes, and a rollback would delete them."""
+    """The app was left alone, for example because a rollback would delete the first volumes that it has got."""
     SUPERSEDED = "superseded"
     """The app was left alone, because someone else has changed it since the release."""
 

@@ -14,7 +14,7 @@ from mesosctl.apps.operations.admission import make_refusal_error
 from mesosctl.apps.operations.base import MarathonOperation
 from mesosctl.apps.operations.events import Advice, AppEvent, AppsOutcome, DeploymentSent, EmitAppEvent, Reached
 from mesosctl.apps.operations.plans import AppsPlan, ChangeKind, SpecChange
-from mesosctl.apps.operations.release import follow_automatic_rollback
+from mesosctl.apps.operations.release_rollback import follow_rollback
 from mesosctl.apps.operations.tracking import DeploymentTracker, WaitOptions
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
@@ -125,7 +125,7 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
             raise MesosctlError(f"the release was cancelled: {error.what}", fix=fix) from None
         except ReleaseFailed as error:
             if tracker.last.undone:
-                raise follow_automatic_rollback(tracker, error) from None
+                raise follow_rollback(tracker, error) from None
             if tracker.last.apps[error.id].deployments:
                 undo = "cancel"
             else:

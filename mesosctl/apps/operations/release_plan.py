@@ -1,8 +1,7 @@
 """Plans a release: the deployment of the apps, pods and groups in a user's files. Nothing is changed here.
 
 `app apply` and `app run` first work out the changes, with the help of `DesiredTree`. `complete_plan` then has Marathon
-validate the changes in a dry run, whose result is a `Verdict`. It also divides the changes into "waves", which are sent
-one after another so that dependencies come first. `release.py` carries out the plan.
+validate the changes in a dry run, whose result is a `Verdict`. `release.py` sends the plan to Marathon.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -31,7 +30,7 @@ _KINDS_WITH_ARTICLE = {"app": "an app", "pod": "a pod", "group": "a group"}
 
 @frozen(kw_only=True)
 class GroupChange:
-    """A group that needs a request of its own, because it is new and empty or because its dependencies change.
+    """A group that a release must list, because it is new and empty or because its dependencies change.
 
     Marathon creates all other groups automatically, together with their apps.
     """
@@ -45,10 +44,6 @@ class GroupChange:
 @frozen(kw_only=True)
 class ReleasePlan(AppsPlan):
     groups: tuple[GroupChange, ...] = ()
-    waves: tuple[tuple[SpecChange, ...], ...] = ()
-    """The changes in the order in which they are sent. Each wave must be ready before the next wave is sent."""
-    dependencies: Collection[tuple[str, str]] = ()
-    """The id of each changed app or pod with the id of another that it depends on."""
     old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The names of the changed secrets whose old values are still in use, by the id of the app that is not
     restarted.
@@ -102,7 +97,7 @@ class DesiredTree:
             self._refuse_conflict(member)
 
     def find_group_changes(self) -> Iterator[GroupChange]:
-        """Yield a change for each group in the files that needs a request of its own."""
+        """Yield a change for each group in the files that the release must list."""
         for group in self.groups:
             before = read_group_dependencies(self.present[group.id]) if group.id in self.present else None
             after = read_group_dependencies(group)
@@ -144,11 +139,11 @@ def complete_plan[AnyRelease: ReleasePlan](
     accepted: Collection[str],
     changes_to_validate: Sequence[SpecChange],
 ) -> AnyRelease:
-    """Complete a plan that has only `changes` and `groups`, by adding Marathon's verdict, the waves and the warnings.
+    """Complete a plan that has only `changes` and `groups`, by adding Marathon's verdict and the warnings.
 
     `changes_to_validate` are sent to Marathon's dry run. The verdict lists likely `mistakes` in the definitions, which
     stop the command unless their codes are in `accepted`, the values of `--accept`. If the verdict forbids the release,
-    the returned plan has the error in `refusal`, and has no waves.
+    the returned plan has the error in `refusal`.
     """
     stored = (tree.present[member.id].body for member in tree.members if member.id in tree.present)
     admission.refuse_doubts(tree.members, stored, accepted, command=command)
@@ -178,9 +173,6 @@ def complete_plan[AnyRelease: ReleasePlan](
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
 
-    dependencies = {id: read_group_dependencies(group) for id, group in tree.present.items() if group.is_group}
-    dependencies |= {group.id: group.after for group in plan.groups}
-
     restarted = [change.id for change in plan.select_changes(ChangeKind.UPDATE)]
     not_restarted = [
         change.id for change in plan.select_changes(ChangeKind.NONE, ChangeKind.SCALE) if change.before.get("secrets")
@@ -189,8 +181,6 @@ def complete_plan[AnyRelease: ReleasePlan](
     return replace(
         plan,
         pending=bool(plan.released or plan.groups or pruned),
-        waves=_split_into_waves(plan.released, dependencies),
-        dependencies=tuple(_pair_dependencies(plan.released, dependencies)),
         warnings=(
             *tree.warnings,
             *_warn_of_suspended_apps(connection, plan),
@@ -220,7 +210,7 @@ def _clear_unsent_consequences(verdict: Verdict, unchanged: Sequence[SpecChange]
 def _select_groups_to_check(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
     """Yield the definitions of the groups that Marathon's dry run must check.
 
-    A group is left out if it needs no request and has no fields besides its id, its subgroups and its dependencies.
+    A group is left out if it does not change and has no fields besides its id, its subgroups and its dependencies.
     Nothing about such a group changes, but the dry run would still demand permission to change it.
     """
     changed = {change.id: change.after for change in changes}
@@ -247,48 +237,6 @@ def _warn_of_old_secrets(connection: ClusterConnection, old_secrets: Mapping[str
     for id, names in old_secrets.items():
         restart = connection.format_command(f"restart {id}")
         yield f"{id} still runs with the old value of the secret {', '.join(names)}; for the new one, run: {restart}"
-
-
-def _split_into_waves(
-    changes: Sequence[SpecChange], group_dependencies: Mapping[str, Sequence[str]]
-) -> tuple[tuple[SpecChange, ...], ...]:
-    """Split changes into waves that are sent one after another, so that dependencies come first.
-
-    Marathon respects dependencies only within one deployment. All apps of a wave share a deployment, but each pod gets
-    its own deployment. So only a dependency that involves a pod needs a new wave. `group_dependencies` has the
-    dependencies of each group, by id.
-    """
-    # Each edge is (id, the id that it depends on, whether either of the two is a pod).
-    pods = {change.id for change in changes if specs.is_pod(change.after)}
-    edges = [
-        (id, needed, id in pods or needed in pods) for id, needed in _pair_dependencies(changes, group_dependencies)
-    ]
-
-    wave_by_id = {change.id: 0 for change in changes}
-    if any(has_pod for _, _, has_pod in edges):
-        # Move each change to the wave of its dependency, or to the next wave if a pod is involved. The number of rounds
-        # is fixed, so this loop ends even if the dependencies form a cycle. Marathon refuses such a cycle anyway.
-        for _ in changes:
-            for id, needed_id, has_pod in edges:
-                wave_by_id[id] = max(wave_by_id[id], wave_by_id[needed_id] + 1 if has_pod else wave_by_id[needed_id])
-
-    numbers = sorted(set(wave_by_id.values()))
-    return tuple(tuple(change for change in changes if wave_by_id[change.id] == number) for number in numbers)
-
-
-def _pair_dependencies(
-    changes: Sequence[SpecChange], group_dependencies: Mapping[str, Sequence[str]]
-) -> Iterator[tuple[str, str]]:
-    """Yield the id of each change with the id of each other change that it depends on."""
-    for change in changes:
-        for target in _list_dependencies(change, group_dependencies):
-            yield from ((change.id, one.id) for one in changes if one.id == target or is_below(one.id, target))
-
-
-def _list_dependencies(change: SpecChange, group_dependencies: Mapping[str, Sequence[str]]) -> list[str]:
-    """Return the ids that an app or a pod depends on, directly or through the groups above it."""
-    own = [make_absolute(str(target), parent(change.id)) for target in change.after.get("dependencies") or ()]
-    return own + [target for id, targets in group_dependencies.items() if is_below(change.id, id) for target in targets]
 
 
 def _index_by_id(members: Sequence[Definition]) -> dict[str, Definition]:

@@ -218,24 +218,27 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         deployment = deployments.find_by_name(connection.marathon, self.name)
         if not deployment:
             return CancelPlan(pending=False, id=find_app_or_pod(connection, self.name).id)
-        # Undoing a deployment destroys the apps that it created. Refuse to do so if that would delete persistent
-        # volumes.
-        if not self.keeps_changes:
-            deployments.refuse_rollback_that_loses_volumes(connection.marathon, deployment)
-
-        changes = tuple(SpecChange(id=id, kind=self._predict_effect(deployment, id)) for id in deployment.affected)
-        destroys = any(change.kind is ChangeKind.DESTROY for change in changes)
-        affects_others = self.name != deployment.id and len(changes) > 1
-        question = f"Cancel the deployment of {', '.join(deployment.affected)}?" if destroys or affects_others else ""
 
         targets = {}
         warnings: list[str] = []
-        for id, app in fetch_app_states(connection.marathon, () if self.keeps_changes else deployment.affected).items():
+        apps = fetch_app_states(connection.marathon, () if self.keeps_changes else deployment.affected)
+        for id, app in apps.items():
             if app.diagnosis and (progress := app.diagnosis.deploying) and progress.cancel_version:
                 targets[id] = progress.cancel_version, progress.cancel_instances
                 warnings += list_lifted_restrictions(
                     connection.marathon, app.spec, deployment.version, progress.cancel_version
                 )
+
+        # A new app is destroyed, unless Marathon says that it will only suspend it.
+        destroyed = (apps.keys() & deployment.created) - targets.keys()
+        deployments.refuse_rollback_that_loses_volumes(apps[id] for id in sorted(destroyed))
+
+        other_kind = ChangeKind.CANCEL if self.keeps_changes else ChangeKind.ROLLBACK
+        changes = tuple(
+            SpecChange(id=id, kind=ChangeKind.DESTROY if id in destroyed else other_kind) for id in deployment.affected
+        )
+        affects_others = self.name != deployment.id and len(changes) > 1
+        question = f"Cancel the deployment of {', '.join(deployment.affected)}?" if destroyed or affects_others else ""
         return CancelPlan(
             id=absolute(self.name),
             deployment=deployment.id,
@@ -263,9 +266,3 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         if destroyed:
             tracker.follow(destroyed, rollback, f"destroy {', '.join(destroyed)}", Reached.DESTROYED)
         return tracker.conclude()
-
-    def _predict_effect(self, deployment: DeploymentAnswer, id: str) -> ChangeKind:
-        """Return what cancelling the deployment does to the app or pod with this id."""
-        if self.keeps_changes:
-            return ChangeKind.CANCEL
-        return ChangeKind.DESTROY if id in deployment.created else ChangeKind.ROLLBACK

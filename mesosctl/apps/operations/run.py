@@ -194,8 +194,8 @@ def _make_refusal(
 def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
     """Yield a line for each difference between a definition and the apps, pods or groups that already exist."""
     # If the definition is a group that already exists, an app that the stored group lacks is a conflict. The root group
-    # is exempt, because it always exists. A missing pod is never a conflict: pods are created one by one, so an
-    # interrupted command may have left some pods out.
+    # is exempt, because it always exists. A missing pod is never a conflict: Apache Marathon creates pods one by one,
+    # so an interrupted command may have left some pods out.
     must_be_complete = definition.id != "/" and definition.id in tree.present
     groups = {group.id: group for group in tree.find_group_changes()}
 

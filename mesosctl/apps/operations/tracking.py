@@ -34,6 +34,7 @@ from mesosctl.apps.operations.events import (
     WatchEnded,
 )
 from mesosctl.clients.answers import Spec
+from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import Deployment
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
@@ -105,11 +106,11 @@ class DeploymentTracker:
         self.before_rollback: dict[str, AppState] = {}
         """The latest state of each app in which Marathon had not rolled it back. It may show why the release failed."""
         self._new_ports: NewInstancePorts | None = None
+        self._watched: tuple[Sequence[str], Sequence[Deployment]] = (), ()
 
     def make_check(self, *, rolls_back: bool = False, starts_new_code: bool = True) -> StartupCheck:
         """Return the policy by which Marathon is to judge a release."""
         options = self.options
-        rolls_back = rolls_back and options.wait
         # Instances that still run at the timeout count as stable. By then, the old instances must have been stopped.
         stable_seconds = options.stable if options.is_stable_within_timeout else options.timeout / 2
         return StartupCheck(
@@ -320,6 +321,7 @@ class DeploymentTracker:
         explained: set[str] = set()
         succeeded = is_interrupted = False
 
+        self._watched = ids, deployments
         self.emit(WatchBegan(title=title, ids=tuple(ids)))
         try:
             for snapshot in watch_deployments(
@@ -342,6 +344,14 @@ class DeploymentTracker:
             raise
         finally:
             self.emit(WatchEnded(succeeded=succeeded, is_interrupted=is_interrupted))
+
+    def refresh(self) -> Snapshot:
+        """Poll the apps of the latest wait once more, and return `last`. Raises Unavailable."""
+        snapshot = next(watch_deployments(self.connection.marathon, *self._watched, WaitGoal(), timeout=0))
+        if snapshot.outage:
+            raise Unavailable(snapshot.outage)
+        self.last = snapshot
+        return snapshot
 
     def _check_new_ports(self, snapshot: Snapshot) -> None:
         """Raise DeploymentError if an instance that scaling or a kill has started crashes, or does not listen."""
@@ -469,7 +479,8 @@ class DeploymentTracker:
     def list_automatic_rollbacks(self) -> list[Deployment]:
         """Return the deployments with which Marathon is rolling back the awaited release."""
         last = self.last
-        return list({Deployment(last.releases[id].deployment, last.apps[id].version) for id in last.undone})
+        restored = last.releases.keys() & last.undone
+        return list({Deployment(last.releases[id].deployment, last.apps[id].version) for id in restored})
 
     def _explain_failure(self, error: DeploymentError) -> None:
         """Emit the output of the tasks that may show why a release does not work.

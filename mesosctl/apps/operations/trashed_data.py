@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.kept_volumes import list_volume_names
+from mesosctl.apps.inspection.waiting import WaitGoal, watch_deployments
 from mesosctl.apps.operations.plans import ChangeKind, SpecChange
 from mesosctl.clients import specs
 from mesosctl.clients.errors import Forbidden
@@ -173,11 +174,18 @@ class TrashedData:
 
 
 def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
-    """Create the volumes of a suspended app or pod on these agents, by adding a stopped instance on each agent.
+    """Create the volumes of an app or pod on these agents, by adding a stopped instance on each agent.
 
     The agents move the waiting data into the new volumes. Agents that already have an instance are skipped, and no more
-    instances are added than the app needs. Raises MesosctlError.
+    instances are added than the app needs. A new app is first created suspended, and stays so until a release
+    starts it. Raises MesosctlError.
     """
+    if change.kind is ChangeKind.CREATE:
+        create = marathon.create_pod if specs.is_pod(change.after) else marathon.create
+        deployment = create(specs.suspend_for_rollback(change.after))
+        for _ in watch_deployments(marathon, [change.id], [deployment], WaitGoal(), timeout=RESERVE_SECONDS):
+            pass
+
     residents = Residents(marathon, RESERVE_SECONDS)
 
     # End any holds that an interrupted command has left behind.

@@ -87,11 +87,6 @@ _wait_option = click.option(
 )
 
 
-def _warn_of_ignored_rollback() -> None:
-    if click.get_current_context().get_parameter_source("rollback") is not click.core.ParameterSource.DEFAULT:
-        echo("warning: --rollback has no effect with --no-wait, so a failed release will stay in place", err=True)
-
-
 def waiting_options[Function: Callable[..., Any]](function: Function) -> Function:
     """Add --timeout, --quiet and the options that select a Marathon.
 
@@ -103,8 +98,6 @@ def waiting_options[Function: Callable[..., Any]](function: Function) -> Functio
     def inject(*args: Any, **kwargs: Any) -> Any:
         # A cancelled pipeline should learn what becomes of its deployment.
         treat_termination_as_interrupt()
-        if kwargs.get("rollback") and not kwargs["wait"]:
-            _warn_of_ignored_rollback()
         wait_values = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
         return function(*args, options=WaitOptions(**wait_values), **kwargs)
 

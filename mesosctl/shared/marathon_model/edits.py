@@ -87,10 +87,10 @@ def split_into_requests(change: Change) -> Iterator[list[Edit]]:
 
     for raw in change.groups:
         yield [Edit("group", read_id(raw), raw)]
-    if change.apps:
-        yield [add_version(Edit("app", read_id(raw), raw, presence, change.partial)) for raw in change.apps]
-    for raw in change.pods:
-        yield [add_version(Edit("pod", read_id(raw), raw, presence))]
+    definitions = [Edit("app", read_id(raw), raw, presence, change.partial) for raw in change.apps]
+    definitions += (Edit("pod", read_id(raw), raw, presence) for raw in change.pods)
+    if definitions:
+        yield list(map(add_version, definitions))
     if change.restarts:
         yield [add_version(Edit("restart", make_absolute(id))) for id in change.restarts]
     if change.removals:
@@ -100,7 +100,7 @@ def split_into_requests(change: Change) -> Iterator[list[Edit]]:
 class TreeDraft:
     """A working copy of the tree of groups. The edits of one request are applied to it.
 
-    All edits of a draft must have the same `Edit.kind`. An edit that is refused leaves the draft as it was.
+    A draft must not mix removals with other edits. An edit that is refused leaves the draft as it was.
     """
 
     def __init__(

@@ -18,6 +18,8 @@ SUSPENDED = "MESOSCTL_SUSPENDED_BY"
 
 The label distinguishes such an app from one that a user has scaled to 0.
 """
+BY_ROLLBACK = "rollback"
+"""The value of the label `SUSPENDED` on a new app that a rollback has kept for the sake of its volumes."""
 BY_RESTORE = "restore"
 """The value of the label `SUSPENDED` while an app waits for its data to be restored from a backup."""
 

@@ -69,7 +69,7 @@ def fail_the_readiness_check(app):
 
 def force_a_second_bad_release(app, replace_leader):
     tasks = app.list_tasks()
-    app.run("apply", app.write("v2", "hang"), "--no-wait")
+    app.run("apply", app.write("v2", "hang"), "--no-wait", "--no-rollback")
     app.await_launch("v2")
     replace_leader()
     app.run("apply", app.write("v3", "crash"), "--force", expect=ExitCode.FAILED)
@@ -79,7 +79,7 @@ def force_a_second_bad_release(app, replace_leader):
 
 def stop_the_deployment(app, replace_leader):
     tasks = app.list_tasks()
-    app.run("apply", app.write("v2", "hang"), "--no-wait")
+    app.run("apply", app.write("v2", "hang"), "--no-wait", "--no-rollback")
     app.await_launch("v2")
     app.run("cancel", app.name, "--keep")
     replace_leader()
@@ -98,7 +98,7 @@ def kill_the_command(app, replace_leader, mode="crash"):
 
 
 def wait_for_a_hanging_database(app, replace_leader):
-    app.run("apply", app.write("v2", "hang"), "--no-wait", "--yes")
+    app.run("apply", app.write("v2", "hang"), "--no-wait", "--no-rollback", "--yes")
     command = app.start("wait", app.name, "--timeout", "100")
     app.await_launch("v2")
     replace_leader()

@@ -228,7 +228,7 @@ def test_repeating_a_failed_restore_keeps_the_new_rows_of_the_finished_app(three
     restore = ("restore", file, "--app", "/db", "--app", "/notes", "--replace-volume", *CONFIRM)
     assert "These have their data: /db" in three.mesosctl(*restore, expect=ExitCode.FAILED).stderr
     write(three, "db", "h2", "second")
-    three.mesosctl("app", "update", "/notes", 'constraints=[["hostname", "IS", "h1"]]', "--no-wait")
+    three.mesosctl("app", "update", "/notes", 'constraints=[["hostname", "IS", "h1"]]', "--no-wait", "--no-rollback")
     assert "/db will be skipped" in three.mesosctl(*restore).stdout
     assert (read(three, "db", "h2"), read(three, "notes", "h1")) == (["first", "second"], ["first"])
 

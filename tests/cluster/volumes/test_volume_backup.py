@@ -124,7 +124,7 @@ def test_volumes_of_a_lost_host_are_filled_elsewhere_once_their_app_may_run_ther
     eventually(lambda: not on_volumes(cluster, "true"))
     assert "/pinned: no agent can take" in with_file(cluster, "restore", expect=ExitCode.FAILED)
     assert "was interrupted" in with_file(cluster, "backup", expect=ExitCode.REFUSED)
-    print(cluster.mesosctl("app", "update", "/pinned", "constraints=[]", "--no-wait").stdout)
+    print(cluster.mesosctl("app", "update", "/pinned", "constraints=[]", "--no-wait", "--no-rollback").stdout)
     with_file(cluster, "restore")
     assert [rows for _, rows in on_volumes(cluster, "cat rows")] == ["saved\n"] * 3
     assert {starts for _, starts in on_volumes(cluster, "wc -l <starts")} == {"2\n"}

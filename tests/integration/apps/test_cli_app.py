@@ -180,7 +180,7 @@ def test_update_rolls_back_and_wait_never_does(cli: Cli) -> None:
     crash = ("update", "worker", "cmd=exit 3", "--stable", "60")
     assert "/worker is rolled back: 1 of 1 running" in cli(*crash, code=ExitCode.FAILED)
 
-    assert "--rollback has no effect" in cli(*crash, "--no-wait", "--rollback")
+    cli(*crash, "--no-wait", "--no-rollback")
     (deployment,) = cli.get("/v2/deployments")
     unchanged = sleeper("worker", cmd="exit 3", backoffSeconds=0)
     assert deployment["id"] in cli("apply", "-", "--no-wait", "-o", "json", given=unchanged)

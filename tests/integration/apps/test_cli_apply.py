@@ -212,7 +212,13 @@ def test_a_release_is_rolled_back_by_the_next_leader_and_survives_ctrl_c(cli: Cl
 
 
 def test_cancel_never_releases_a_volume(cli: Cli) -> None:
-    cli("run", "-", "--no-wait", given=DATABASE | {"constraints": NOWHERE})
+    stuck = DATABASE | {"constraints": NOWHERE}
+    cli("run", "-", "--no-wait", given=stuck | {"id": "/released"})
+    cli("cancel", "released")
+    assert cli.get("/v2/apps/released")["app"]["instances"] == 0
+    cli("destroy", "released", "-y")
+
+    cli.marathon.request("POST", "/v2/apps", stuck)
     assert "release its persistent volumes" in cli("cancel", "db", "-y", code=ExitCode.REFUSED)
     assert "will keep the new definition" in cli("cancel", "db", "--keep")
     assert (ids(cli), cli.get("/v2/deployments")) == (["/db"], [])

@@ -66,7 +66,7 @@ def test_a_tick_means_that_the_url_is_served(site):
     assert "did you mean HAPROXY_0_VHOST?" in told
     assert site.get("web.example") == "one /"
 
-    apply(labels, "--no-wait", constraints=[["hostname", "LIKE", "nowhere"]])
+    apply(labels, "--no-wait", "--no-rollback", constraints=[["hostname", "LIKE", "nowhere"]])
     (stuck,) = site.marathon("GET", "/v2/deployments")
     closed_port = labels | {"HAPROXY_0_PORT": str(free_port())}
     told = apply(closed_port, "-f", "--accept", "not-served")

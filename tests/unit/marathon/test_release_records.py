@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import pytest
 from aiohttp.test_utils import make_mocked_request
+from msgspec.structs import replace
 from yarl import URL
 
 from mesosctl.runtime.marathon.api.context import read_startup_check
 from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
-from mesosctl.shared.marathon_model import ValidationError, parse_app, put
+from mesosctl.shared.marathon_model import ValidationError, Violation, parse_app, put
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.own_labels import RESTARTED
 from tests.unit.marathon.release_site import OPEN, REFUSED, Site
 
@@ -112,7 +115,7 @@ def test_no_rollback_takes_a_host_name_from_the_app_that_has_it_by_now():
     assert release.note.startswith("the earlier version is no longer valid")
 
 
-def test_a_new_app_is_left_to_the_client():
+def test_a_plain_request_leaves_a_new_app_in_place():
     site = Site()
     marathon = site.marathon
     root = put(marathon.root, parse_app({"id": "huge", "cmd": "v1", "cpus": 64}))
@@ -184,3 +187,43 @@ def test_the_whole_policy_travels_in_the_query():
 def test_a_bad_policy_is_refused(query):
     with pytest.raises(ValidationError):
         read_startup_check(make_mocked_request("PUT", f"/v2/apps?{query}"))
+
+
+@pytest.mark.parametrize(("is_allowed", "state"), [(False, "rolled-back"), (True, "deploying")])
+def test_an_unserved_url_fails_a_release_unless_it_is_allowed(monkeypatch, is_allowed, state):
+    site = Site()
+    diagnose = site.marathon.diagnose
+    url = AppUrl(url="http://web/", port_index=0, state=UrlState.NOT_SERVED, reason="port-not-allowed")
+    symptom = Symptom(kind=SymptomKind.NOT_SERVED, reason=url.url, seconds=60)
+
+    def diagnose_as_unserved(app):
+        return replace(diagnose(app), urls=(url,), symptoms=(symptom,)) if app.cmd == "v2" else diagnose(app)
+
+    monkeypatch.setattr(site.marathon, "diagnose", diagnose_as_unserved)
+    site.release(StartupCheck(rolls_back=True, stable_seconds=60, allows_unserved=is_allowed), cmd="v2")
+    site.run(30)
+    assert site.diagnosis.release.state == state
+
+
+def test_no_rollback_returns_to_a_version_whose_secret_is_gone(monkeypatch):
+    site = Site(answers={"v2": REFUSED})
+    missing = [Violation("/secrets", "the secret pw does not exist")]
+    monkeypatch.setattr(site.marathon.secrets, "violations", lambda spec: missing if spec.cmd == "v1" else [])
+    site.release(ROLL_BACK, cmd="v2")
+    site.run(20)
+    assert (site.diagnosis.release.state, site.diagnosis.release.note) == ("failed", missing[0].message)
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_an_unproven_version_is_a_target_only_if_it_runs(is_running):
+    site = Site(instances=0, age=0)
+    site.delete("/web", force=True)
+    site.run(1)
+    marathon = site.marathon
+    root = put(marathon.root, parse_app({"id": "web", "cmd": "v1", "cpus": 1 if is_running else 64}))
+    first = marathon.commit_update(
+        marathon.plan_update(marathon.root, root, startup_check=StartupCheck(60)), force=False
+    )
+    site.run(1)
+    site.release(ROLL_BACK, cmd="v2")
+    assert site.diagnosis.release.rollback_version == (first.version if is_running else "")

@@ -393,11 +393,9 @@ def _requests(api: Api, change: Change) -> Iterator[tuple[str, str, object]]:
     marathon, query = api.context.marathon, f"?force={change.force}&partialUpdate={change.partial}"
     for group in change.groups:
         yield "PUT", f"/v2/groups{query}", group
-    if change.apps:
-        yield "PUT", f"/v2/apps{query}", change.apps
-    for raw in change.pods:
-        is_pod = raw["id"] in marathon.specs.keys() - marathon.apps.keys()
-        yield ("PUT", f"/v2/pods{raw['id']}{query}", raw) if is_pod else ("POST", f"/v2/pods{query}", raw)
+    if change.apps or change.pods:
+        release = Change(apps=change.apps, pods=change.pods, partial=change.partial, force=change.force)
+        yield "POST", "/v2/releases", msgspec.to_builtins(release)
     for id in change.restarts:
         yield "POST", f"/v2/apps{id}/restart{query}", None
     for id in change.removals:

@@ -55,6 +55,7 @@ from mesosctl.shared.marathon_model import (
     same_config,
     secret_sources,
 )
+from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
 from mesosctl.shared.marathon_model.group import find_spec, find_touched_specs
@@ -97,14 +98,17 @@ class TreeAdmission:
     """Checks and carries out the changes of apps, pods and groups that one HTTP request asks for.
 
     With `force`, a change overrides running deployments. If `force` is None, the request's query parameter `force`
-    decides.
+    decides. With `is_whole`, the change is a release whose rollback also takes back new apps and changes of groups.
     """
 
-    def __init__(self, context: Context, request: web.Request, *, force: bool | None = None) -> None:
+    def __init__(
+        self, context: Context, request: web.Request, *, force: bool | None = None, is_whole: bool = False
+    ) -> None:
         self._context = context
         self._request = request
         self._force = read_query_flag(request, "force") if force is None else force
-        self._startup_check = read_startup_check(request)
+        self._is_whole = is_whole
+        self._startup_check = read_startup_check(request) or (StartupCheck() if is_whole else None)
 
     async def deploy(self, *edits: Edit, on_commit: Callable[[], None] = lambda: None) -> AcceptedChange:
         """Apply the edits, start their deployment, and return once it is stored. Raise the first refusal, if any.
@@ -267,7 +271,7 @@ class TreeAdmission:
 
         planned = self._context.marathon.plan_update(old, new, restart=restart_ids, startup_check=self._startup_check)
         _raise_if_violated(change_excess(old, planned.deployment.target, self._context.setup.limits))
-        return planned._replace(image_sources=image_sources)
+        return planned._replace(image_sources=image_sources, is_whole=self._is_whole)
 
     def _limit_rollback(self, planned: PlannedUpdate) -> PlannedUpdate:
         """Return the update without its automatic rollback, if the caller could not restore the earlier versions."""

@@ -35,6 +35,7 @@ from mesosctl.runtime.marathon.core.structs import Deployment
 from mesosctl.shared.marathon_model import (
     App,
     InvalidJson,
+    RunSpec,
     Violation,
     app_json,
     collect_apps,
@@ -193,12 +194,7 @@ class Apps:
     async def _deploy(self, request: web.Request, *edits: Edit) -> Deployment:
         """Deploy the edits, publish an `api_post_event` for each app that was written, and return the deployment."""
         deployment, written = await TreeAdmission(self._context, request).deploy(*edits)
-        sender = {"clientIp": request.remote or "", "uri": request.path}
-        definitions = await run_in_thread_if_large(
-            request, lambda: [app_json(app) for app in written if isinstance(app, App)]
-        )
-        for definition in definitions:
-            self._context.bus.publish_now("api_post_event", **sender, appDefinition=definition)
+        await publish_written_apps(self._context, request, written)
         return deployment
 
     def _render_apps(self, selected: Iterable[App], embed: Collection[str]) -> LazyList[App]:
@@ -223,3 +219,13 @@ def _require_object(raw: Any, path: str = "/") -> dict[str, Any]:
     if not isinstance(raw, dict):
         raise InvalidJson(Violation(path, "error.expected.jsobject"))
     return raw
+
+
+async def publish_written_apps(context: Context, request: web.Request, written: Iterable[RunSpec]) -> None:
+    """Publish an `api_post_event` for each app that a request has written."""
+    sender = {"clientIp": request.remote or "", "uri": request.path}
+    definitions = await run_in_thread_if_large(
+        request, lambda: [app_json(app) for app in written if isinstance(app, App)]
+    )
+    for definition in definitions:
+        context.bus.publish_now("api_post_event", **sender, appDefinition=definition)

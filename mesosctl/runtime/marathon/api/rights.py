@@ -119,6 +119,8 @@ RIGHTS: dict[str, frozenset[str]] = {
     "POST /v0/scheduled-jobs": DEPLOY,
     "PUT /v0/scheduled-jobs/{job}": DEPLOY,
     "GET /v1/queue": READ,
+    "POST /v2/releases": DEPLOY,
+    "GET /v2/releases/{id}": READ,
     "POST /v2/removals": DEPLOY,
     "POST /v2/verdict": DEPLOY,
     "GET /v2/diagnoses": READ,

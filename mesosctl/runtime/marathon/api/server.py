@@ -42,6 +42,7 @@ from mesosctl.runtime.marathon.api.pods import Pods
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from mesosctl.runtime.marathon.api.queue import Queue
 from mesosctl.runtime.marathon.api.redaction import redact_answers
+from mesosctl.runtime.marathon.api.releases import ReleaseRoutes
 from mesosctl.runtime.marathon.api.removals import RemovalRoutes
 from mesosctl.runtime.marathon.api.residents import ResidentRoutes
 from mesosctl.runtime.marathon.api.rights import authorize
@@ -57,6 +58,7 @@ _HANDLER_CLASSES = (
     Pods,
     Groups,
     Jobs,
+    ReleaseRoutes,
     RemovalRoutes,
     VerdictRoutes,
     Tasks,

@@ -33,7 +33,7 @@ from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host
 
 MAX_REQUESTS = 5000
-"""The limit on the groups, pods and jobs in one dry run. Each costs as much as a real API request."""
+"""The limit on the groups, pods and jobs in one change. Each costs as much as a real API request."""
 
 
 class VerdictRoutes:
@@ -46,14 +46,7 @@ class VerdictRoutes:
     async def dry_run(self, request: web.Request) -> web.Response:
         """Do a dry run of the change in the request's body, and respond with the verdict."""
         amend_audit_entry(request, is_change=False)  # the audit log records a dry run only if it is refused
-        try:
-            change = msgspec.convert(await read_json_body(request), Change)
-        except msgspec.ValidationError as error:
-            raise ApiError(400, "Invalid JSON", details=str(error)) from None
-        if len(change.groups) + len(change.pods) + len(change.jobs) > MAX_REQUESTS:
-            message = f"a dry run takes at most {MAX_REQUESTS} groups, pods and jobs"
-            raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
-
+        change = await read_change(request)
         review = ChangeReview(self._describe_cluster_services(), self._count_instances_with_volumes)
         await self._dry_run_tree_changes(request, change, review)
 
@@ -67,8 +60,8 @@ class VerdictRoutes:
     async def _dry_run_tree_changes(self, request: web.Request, change: Change, review: ChangeReview) -> None:
         """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
 
-        To carry out the change, a client would send several API requests. These requests are simulated in order, and
-        each starts from the tree of groups that the previous request has produced. Afterwards, the findings that depend
+        The change is split into steps, of which the apps and pods together are one. They are simulated in order, and
+        each starts from the tree of groups that the previous step has produced. Afterwards, the findings that depend
         on the cluster's current state are added.
         """
         admission = TreeAdmission(self._context, request, force=change.force)
@@ -133,6 +126,18 @@ class VerdictRoutes:
             marathon.has_names,
             apache_mesos=self._context.flags.apache_mesos,
         )
+
+
+async def read_change(request: web.Request) -> Change:
+    """Return the change in the request's body. Raise ApiError if it is malformed, and ValidationError if too large."""
+    try:
+        change = msgspec.convert(await read_json_body(request), Change)
+    except msgspec.ValidationError as error:
+        raise ApiError(400, "Invalid JSON", details=str(error)) from None
+    if len(change.groups) + len(change.pods) + len(change.jobs) > MAX_REQUESTS:
+        message = f"a change has at most {MAX_REQUESTS} groups, pods and jobs"
+        raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
+    return change
 
 
 async def _yield_to_other_requests(request: web.Request) -> None:

@@ -235,18 +235,12 @@ class _Run:
         """The ids of the apps whose action has begun, and is not done yet."""
         self.awaited: set[str] = set()
         """Those of the busy apps for which the next step waits."""
-        self.is_stored = False
         self.before = _find_specs(deployment.original, self.affected)
         """The definitions of the affected apps before the deployment, by id."""
         self.after = _find_specs(deployment.target, self.affected)
         """The definitions of the affected apps after the deployment, by id."""
         self.begun: dict[str, str] = {}
         """The name of the latest action that has begun for each app, by app id."""
-
-    @property
-    def is_returning(self) -> bool:
-        """Whether this is a rollback in which an app has neither returned nor used up its start-up time."""
-        return self.deployment.undoes and (bool(self.awaited) or self.step < len(self.deployment.steps))
 
 
 def _find_specs(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
@@ -327,29 +321,25 @@ class Deployments:
         """Start the first step of a deployment that has been stored, unless it was cancelled meanwhile."""
         run = self._runs.get(deployment_id)
         if run and not run.step:
-            run.is_stored = True
             self._advance(run)
 
     def list_departing(self) -> dict[str, RunSpec]:
         """Return the apps that are no longer in the tree, but keep running until other apps have been rolled back."""
-        runs = (run for run in self._runs.values() if run.deployment.undoes or run.deployment.follows)
+        runs = (run for run in self._runs.values() if run.deployment.undoes)
         return {
             id: run.before[id] for run in runs for id in run.affected if id not in run.after and id not in run.begun
         }
 
     def make_room(self, app_id: str) -> None:
         """Stop at once the apps that were to outlast this app's rollback, because it finds no room beside them."""
-        holder = self._lock_holders.get(app_id)
-        if not (holder and holder.deployment.undoes and app_id in holder.busy):
+        run = self._lock_holders.get(app_id)
+        if not (run and run.deployment.undoes and app_id in run.busy):
             return
-        for run in self._runs.values():
-            if run is holder or (run.is_stored and run.deployment.follows == holder.deployment.id):
-                for action in run.deployment.steps[-1].actions:
-                    if action.app not in run.begun and not (
-                        action.app in run.after and run.after[action.app].instances
-                    ):
-                        run.begun[action.app] = action.name
-                        self._on_desired_state_changed(action.app)
+        for action in run.deployment.steps[-1].actions:
+            keeps_instances = action.app in run.after and run.after[action.app].instances
+            if action.app not in run.begun and not keeps_instances:
+                run.begun[action.app] = action.name
+                self._on_desired_state_changed(action.app)
 
     def cancel(self, deployment_id: str, reason: str) -> None:
         """End a deployment and leave its apps as they are."""
@@ -381,7 +371,6 @@ class Deployments:
             run.step = sum(bool(step.actions) for step in steps[: run.step])
             if not (run.busy if run.step == len(run.deployment.steps) else run.awaited):
                 self._begin_next_step(run)
-            self._advance_followers(run)
 
     def desired_state(self, app_id: str) -> DesiredState | None:
         """Return the app's desired state in the current step of its deployment, or None if the app is not locked."""
@@ -436,21 +425,13 @@ class Deployments:
             self._reconcile_soon()
 
     def _advance(self, run: _Run) -> None:
-        """Begin what no longer has to wait: the next step, the deployment's end, or a deployment that follows it."""
-        steps, followed = run.deployment.steps, self._runs.get(run.deployment.follows)
-        if run.awaited or (followed and followed.is_returning):
-            return
-        if run.busy and run.step == len(steps):
-            self._advance_followers(run)
+        """Begin the next step or end the deployment, unless that must wait for an app."""
+        steps = run.deployment.steps
+        if run.awaited or (run.busy and run.step == len(steps)):
             return
         if run.step:
             self._publish(events.deployment_step_success(run.deployment, steps[run.step - 1]))
         self._begin_next_step(run)
-
-    def _advance_followers(self, run: _Run) -> None:
-        for other in list(self._runs.values()) if run.deployment.undoes else ():
-            if other.deployment.follows == run.deployment.id and other.is_stored and not other.step:
-                self._advance(other)
 
     def _begin_next_step(self, run: _Run) -> None:
         """Begin the next step, or finish the deployment after its last one."""
@@ -483,7 +464,6 @@ class Deployments:
                 # only at the next periodic check.
                 self._on_desired_state_changed(app_id)
         self._effects.persist((DeploymentRemoved(run.deployment.id),), lambda: None)
-        self._advance_followers(run)
 
     def _publish(self, event: events.Event) -> None:
         self._effects.publish(events.add_timestamp(event, self._clock.now()))

@@ -19,6 +19,7 @@ from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.structs import Deployment, HistoryEvent
 from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config
+from mesosctl.shared.marathon_model.own_labels import SUSPENDED
 
 _MAX_FIELDS = 20
 _MAX_EXPLAINED_APPS = 100
@@ -42,7 +43,8 @@ def make_start_events(
 
     `before` and `after` hold the definitions by app id. `by` is the user who made the change.
     """
-    for app_id in deployment.affected:
+    # A rollback begins with the failed app. It comes last here, because only the latest removed apps keep their logs.
+    for app_id in reversed(deployment.affected) if deployment.undoes else deployment.affected:
         old, new = before.get(app_id), after.get(app_id)
         fields: dict[str, str] = {}
         if new is None:
@@ -68,12 +70,8 @@ def make_start_events(
 
 
 def _is_parked(spec: RunSpec) -> bool:
-    """Return whether the app is parked: `mesosctl app apply` keeps it at 0 instances, and marks it with a label.
-
-    That command creates an app with persistent volumes in two deployments. The first creates the app parked, and the
-    second starts it. If the start is cancelled, the app is merely parked again, and its volumes are not destroyed.
-    """
-    return "MESOSCTL_SUSPENDED_BY" in spec.labels
+    """Return whether a rollback or a restore keeps the app at 0 instances, and has marked it with a label."""
+    return SUSPENDED in spec.labels
 
 
 def _is_unparked(old: RunSpec, new: RunSpec) -> bool:

@@ -138,6 +138,8 @@ class PlannedUpdate(NamedTuple):
     """The ids of the apps that this update rolls back to an earlier definition."""
     image_sources: Mapping[str, str] = {}
     """The earlier configuration to which a client returns each app. Its image and its ports apply again."""
+    is_whole: bool = False
+    """Whether a rollback also takes back the new apps and the changes of groups."""
 
 
 class Marathon:
@@ -748,11 +750,12 @@ class Marathon:
         app_ids = dict.fromkeys((*deployment.affected, *sorted(planned.rolled_back)))
         overridden = self._deployments.find_locking_ids(app_ids)
         urls_before = self._handovers.prepare(app_ids, planned.specs)
-        deployment = _replace(deployment, follows=self.rollbacks.find_rollback_to_follow(deployment))
         history = self._override_deployments(planned, app_ids, now, by)
         self.release_records.on_update(
             deployment, app_ids, rolled_back=planned.rolled_back, overridden=overridden, sources=planned.image_sources
         )
+        if planned.is_whole:
+            self.release_records.note_creations(deployment)
         deployment = self._inherit_check(deployment)
         changes = [DeploymentAdded(deployment) if isinstance(one, DeploymentAdded) else one for one in planned.changes]
 

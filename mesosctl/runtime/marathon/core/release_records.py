@@ -18,6 +18,7 @@ from mesosctl.runtime.marathon.core.port_checks import list_http_routes, map_por
 from mesosctl.runtime.marathon.core.structs import (
     Deployment,
     Goal,
+    GroupChange,
     KnownVersion,
     Move,
     Release,
@@ -26,7 +27,7 @@ from mesosctl.runtime.marathon.core.structs import (
     has_http_check,
 )
 from mesosctl.runtime.marathon.options import Options
-from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config
+from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config, walk
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
@@ -112,6 +113,8 @@ class ReleaseRecords:
             record, spec = self.get(app_id), specs.get(app_id)
             release, kept = record.release, self._definitions.get(app_id, {})
             is_complete = all(known.version in kept for known in record.known_versions)
+            if spec is None and release and release.state == ReleaseState.ROLLED_BACK:
+                continue
             if spec is None or not is_complete or (release and release.configuration != config_version(spec)):
                 self.set_unsaved(app_id, ReleaseRecord())
             elif release and release.may_roll_back:
@@ -168,11 +171,12 @@ class ReleaseRecords:
         """
         for app_id in app_ids:
             old, new = find_spec(deployment.original, app_id), find_spec(deployment.target, app_id)
+            if new is None:
+                self._end_removed_app(app_id, deployment, is_rollback=app_id in rolled_back)
+                continue
             if type(old) is not type(new):
                 old = None
                 self.set_unsaved(app_id, ReleaseRecord())
-            if new is None:
-                continue
 
             if old and app_id not in rolled_back and is_same_definition(old, new):
                 self.set_unsaved(app_id, self.close_kept_release(old))
@@ -189,6 +193,30 @@ class ReleaseRecords:
                     since = record.move.since if record.move else parse_version(deployment.version)
                     record = replace(record, move=Move(since, config_version(new), new.instances))
             self.set_unsaved(app_id, self.aim_at_last_good(record, new))
+
+    def note_creations(self, deployment: Deployment) -> None:
+        """Record the apps and the groups that a rollback of this new release must take back. Call `on_update` first."""
+        before = {group.id: group.dependencies for group in walk(deployment.original)}
+        groups = tuple(
+            GroupChange(group.id, before.get(group.id), group.dependencies)
+            for group in walk(deployment.target)
+            if before.get(group.id) != group.dependencies
+        )
+
+        for app_id in deployment.affected:
+            record = self.get(app_id)
+            if record.release and record.release.id == deployment.id:
+                release = replace(record.release, is_new=not find_spec(deployment.original, app_id), groups=groups)
+                self.set_unsaved(app_id, replace(record, release=release))
+                groups = ()
+
+    def _end_removed_app(self, app_id: str, deployment: Deployment, *, is_rollback: bool) -> None:
+        """Drop the record of a removed app. If a rollback has removed it, clients still need to learn why."""
+        release, record = self.get(app_id).open_release, ReleaseRecord()
+        if release and release.is_new and is_rollback:
+            ended = replace(release, state=ReleaseState.ROLLED_BACK, deployment=deployment.id, target=None, groups=())
+            record = ReleaseRecord(release=ended)
+        self.set_unsaved(app_id, record)
 
     def aim_at_last_good(self, record: ReleaseRecord, spec: RunSpec) -> ReleaseRecord:
         """Return the record, in which a release of another definition would return to the last good version.
@@ -332,6 +360,8 @@ class ReleaseRecords:
             target_instances=new.instances,
             undone=config_version(old),
             restores=None,
+            is_new=False,
+            groups=(),
         )
         # The version that is being undone may have worked for a while, but no later rollback should return to it.
         is_undone = record.last_good is not None and record.last_good.configuration > target.configuration

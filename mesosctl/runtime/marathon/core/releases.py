@@ -5,6 +5,7 @@
         └───────► rolling-back ─────► rolled-back
 
 The apps of a request that asks for a rollback share their outcome: they succeed together, or are all rolled back.
+In a release from `POST /v2/releases`, that includes its new apps and its groups.
 
 Only states are stored. A new leader starts all deadlines again, so an election can delay a rollback but not cause one.
 """
@@ -122,7 +123,9 @@ class Releases:
             for member in app_ids:
                 self.records.change_release(member, failed_app=app_id, reason=failure.message, symptom=failure.symptom)
 
-            notes = self.rollbacks.roll_back_after_failure(app_ids) if release.may_roll_back else {app_id: ""}
+            notes = (
+                self.rollbacks.roll_back_after_failure(release.id, app_ids) if release.may_roll_back else {app_id: ""}
+            )
             for member, note in notes.items():
                 self.records.change_release(member, state=ReleaseState.FAILED, note=note)
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
+
+from msgspec.structs import replace
 
 from mesosctl.runtime.marathon.core.deployments import (
     Deployments,
@@ -15,13 +17,14 @@ from mesosctl.runtime.marathon.core.deployments import (
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.release_records import ReleaseRecords, is_same_definition
 from mesosctl.runtime.marathon.core.secrets import SecretStore
-from mesosctl.runtime.marathon.core.structs import Deployment, Instance
-from mesosctl.shared.marathon_model import Group, RunSpec, ValidationError, config_version, put, with_instances
-from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, ReleaseState, SymptomKind
+from mesosctl.runtime.marathon.core.structs import Deployment, GroupChange, Instance
+from mesosctl.shared.marathon_model import Group, RunSpec, ValidationError, config_version, put, remove, with_instances
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, SymptomKind
 from mesosctl.shared.marathon_model.answers.release import CRASHES_UNTIL_FAILURE, find_release_failure
-from mesosctl.shared.marathon_model.group import find_spec
+from mesosctl.shared.marathon_model.group import find_group, find_spec, put_all, remove_all
 from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
 from mesosctl.shared.marathon_model.names import collect_name_claims
+from mesosctl.shared.marathon_model.own_labels import BY_ROLLBACK, SUSPENDED
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
 
@@ -94,15 +97,17 @@ class Rollbacks:
                 if target := self._find_better_target(deployment, app_id, wants_last_good=wants_last_good):
                     targets[app_id] = target
 
-        restored = list(filter(None, targets.values()))
-        if not (deployment or restored):
+        restored = {app_id: target for app_id, target in targets.items() if target}
+        removed = set(filter(self._is_removed_by_rollback, targets))
+        if not (deployment or restored or removed):
             raise UnknownDeploymentError(id)
-        for target in restored:
-            root = put(root, target)
-        return root, {*reverted, *(target.id for target in restored)}
+
+        app_ids = {*reverted, *restored, *removed}
+        root = remove_all(put_all(root, restored.values()), removed)
+        return self._revert_groups(root, id, app_ids), app_ids
 
     def predict_cancellation(self, deployment: Deployment, app_id: str) -> RunSpec | None:
-        """Return the definition that `app cancel` would restore, or None if the deployment has created the app."""
+        """Return the definition that `app cancel` would restore, or None if it would remove the app."""
         target = self._find_target(app_id) if self.is_member(app_id, deployment.id) else None
         target = self._find_better_target(deployment, app_id, wants_last_good=True) or target
         return target or find_spec(deployment.original, app_id)
@@ -110,10 +115,11 @@ class Rollbacks:
     def _find_better_target(self, deployment: Deployment, app_id: str, *, wants_last_good: bool) -> RunSpec | None:
         """Return the definition that a cancellation restores, or None if it is the one from before the deployment."""
         previous, present = find_spec(deployment.original, app_id), self.core.specs.get(app_id)
+        record = self.records.get(app_id)
         if previous is None or present is None:
-            return None
+            return self._find_target(app_id) if record.open_release and record.open_release.is_new else None
 
-        record, current = self.records.get(app_id), config_version(present)
+        current = config_version(present)
         only_scales, good = config_version(previous) == current, record.last_good
         if release := record.open_release:
             target = self._find_target(app_id) if release.deployment == deployment.id else None
@@ -128,30 +134,44 @@ class Rollbacks:
             return self._adapt(self.records.get_definition(app_id, good), previous.instances)
         return None
 
-    def roll_back_after_failure(self, app_ids: Collection[str]) -> dict[str, str]:
-        """Roll these apps back. Return the reason for each app that must stay as it is, by id."""
-        root, notes = self.core.root, {}
+    def roll_back_after_failure(self, release_id: str, app_ids: Collection[str]) -> dict[str, str]:
+        """Roll back these apps of a release. Return the reason for each app that must stay as it is, by id."""
+        restored, removed, notes = list[RunSpec](), list[str](), dict[str, str]()
         for app_id in app_ids:
             release, target = self.records.get(app_id).release, self._find_target(app_id)
-            if not (release and release.target):
-                notes[app_id] = "no earlier version has worked"
+            if self._is_removed_by_rollback(app_id):
+                removed.append(app_id)
             elif target is None:
-                notes[app_id] = "that would release its new volumes"
+                has_worked = release and release.target
+                notes[app_id] = "that would release its new volumes" if has_worked else "no earlier version has worked"
             elif target.instances and (missing := list(self.core.secrets.violations(target))):
                 notes[app_id] = missing[0].message
             else:
-                root = put(root, target)
+                restored.append(target)
 
-        restored = set(app_ids) - notes.keys()
+        undone = set(app_ids) - notes.keys()
         try:
-            if restored:
+            if undone:
+                root = remove_all(put_all(self.core.root, restored), removed)
                 self._require_free_names(root)
-                self.deploy(root, restored)
+                self.deploy(self._revert_groups(root, release_id, app_ids), undone)
         except ValidationError as error:
-            notes |= dict.fromkeys(restored, f"the earlier version is no longer valid: {error}")
+            notes |= dict.fromkeys(undone, f"the earlier version is no longer valid: {error}")
         except TooManyDeploymentsError:
-            notes |= dict.fromkeys(restored, "too many deployments are running")
+            notes |= dict.fromkeys(undone, "too many deployments are running")
         return notes
+
+    def _is_removed_by_rollback(self, app_id: str) -> bool:
+        release = self.records.get(app_id).open_release
+        return release is not None and release.is_new and not self.core.specs[app_id].resident
+
+    def _revert_groups(self, root: Group, release_id: str, app_ids: Iterable[str]) -> Group:
+        """Return the tree without the changes of groups that the release of these apps has made."""
+        for release in filter(None, (self.records.get(app_id).open_release for app_id in app_ids)):
+            # Inner groups come first, so that the groups around them can be empty.
+            for change in reversed(release.groups) if release.id == release_id else ():
+                root = _revert_group(root, change)
+        return root
 
     def list_urgent(self, app_ids: Collection[str], root: Group) -> set[str]:
         """Return those of these apps that a rollback to the tree `root` undoes at once.
@@ -166,17 +186,6 @@ class Rollbacks:
             if is_in_the_way or self._has_failed(app):
                 urgent.add(app.id)
         return urgent
-
-    def find_rollback_to_follow(self, deployment: Deployment) -> str:
-        """If a deployment destroys a new app of a release that is being rolled back, return the rollback's id."""
-        app_id, *others = deployment.affected or ("",)
-        release = self.records.get(app_id).release
-        if others or find_spec(deployment.target, app_id) or release is None or release.target:
-            return ""
-        for other in filter(None, (self.records.get(id).release for id in self.core.specs)):
-            if other.id == release.id and other.state == ReleaseState.ROLLING_BACK and other.failed_app != app_id:
-                return other.deployment
-        return ""
 
     def _has_failed(self, app: RunSpec) -> bool:
         release = self.records.get(app.id).open_release
@@ -193,6 +202,9 @@ class Rollbacks:
     def _find_target(self, app_id: str) -> RunSpec | None:
         """Return the definition that undoes the app's release, or None if there is none."""
         release = self.records.get(app_id).open_release
+        if release and release.is_new and (app := self.core.specs[app_id]).resident:
+            # Removing the app would give up its volumes. The label tells the next `app apply` to start it again.
+            return replace(with_instances(app, 0), labels={**app.labels, SUSPENDED: BY_ROLLBACK})
         if release is None or release.target is None:
             return None
         return self._adapt(self.records.get_definition(app_id, release.target), release.target_instances)
@@ -213,3 +225,13 @@ class Rollbacks:
             conflicts += find_dns_conflicts(self.core.root, new, is_own=lambda _: True)
         if conflicts:
             raise ValidationError(*conflicts)
+
+
+def _revert_group(root: Group, change: GroupChange) -> Group:
+    """Return the tree with a group as it was before a release, unless someone else has changed the group since."""
+    group = find_group(root, change.id)
+    if group is None or group.dependencies != change.after:
+        return root
+    if change.before is None and not (group.apps or group.pods or group.groups):
+        return remove(root, change.id)
+    return put(root, replace(group, dependencies=change.before or ()))

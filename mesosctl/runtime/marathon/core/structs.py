@@ -428,8 +428,6 @@ class Deployment(msgspec.Struct, frozen=True):
     startup_check: StartupCheck | None = None
     undoes: bool = False
     """Whether it is a rollback, whose steps wait for an app only for that app's start-up time."""
-    follows: str = ""
-    """The id of a rollback that must end before this deployment begins."""
 
     @property
     def affected(self) -> tuple[str, ...]:
@@ -591,6 +589,14 @@ class KnownVersion(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """The ports to which the ingress routes HTTP, and at which an instance has answered a request."""
 
 
+class GroupChange(msgspec.Struct, frozen=True):
+    """The dependencies of a group before and after a release. `before` is None if the release has created it."""
+
+    id: str
+    before: tuple[str, ...] | None
+    after: tuple[str, ...]
+
+
 class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A change of one app that has a `StartupCheck`. `ReleaseStatus` describes the fields that clients see."""
 
@@ -606,6 +612,10 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     target: KnownVersion | None = None
     """The version that a rollback restores, with `target_instances` instances."""
     target_instances: int = 0
+    is_new: bool = False
+    """Whether a rollback takes back the app's creation. It removes the app, or suspends one that has volumes."""
+    groups: tuple[GroupChange, ...] = ()
+    """The changes of groups that a rollback takes back. Only the first app of a release has them."""
     earlier_stable_seconds: float = 0.0
     """The longest trial of the releases that this one has overridden. Their versions must still pass it to be good."""
     undone: str = ""

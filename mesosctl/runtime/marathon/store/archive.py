@@ -215,7 +215,6 @@ class Archive:
                         kills=stored.kills,
                         startup_check=stored.startup_check,
                         undoes=stored.undoes,
-                        follows=stored.follows,
                     )
                 )
 

@@ -134,6 +134,7 @@ class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     startup_check: StartupCheck | None = field(name="startupCheck", default=None)
     undoes: bool = field(name="undoes", default=False)
     follows: str = field(name="follows", default="")
+    """Only 0.12.0 writes and reads this."""
 
 
 def to_stored_deployment(deployment: Deployment) -> StoredDeployment:
@@ -145,7 +146,6 @@ def to_stored_deployment(deployment: Deployment) -> StoredDeployment:
         deployment.kills,
         deployment.startup_check,
         deployment.undoes,
-        deployment.follows,
     )
 
 

@@ -12,8 +12,9 @@ from collections.abc import Iterable
 
 import msgspec
 
-from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
+from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseStatus, Symptom, SymptomKind
 
+PATH = "/v2/releases"
 CRASHES_UNTIL_FAILURE = 3
 """A release has failed once one instance has crashed this many times in a row."""
 PATIENCE = 15.0
@@ -54,6 +55,13 @@ class StartupCheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
         return {
             name: "true" if value is True else f"{min(value, MAX_STABLE_SECONDS):g}" for name, value in values.items()
         }
+
+
+class ReleaseAnswer(msgspec.Struct, frozen=True):
+    """The response of `GET /v2/releases/ID`."""
+
+    apps: dict[str, ReleaseStatus]
+    """By the id of an app or a pod."""
 
 
 class ReleaseFailure(msgspec.Struct, frozen=True):

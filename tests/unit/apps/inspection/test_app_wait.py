@@ -121,6 +121,9 @@ class Script:
     def pod(self, id: str) -> Json:
         raise NotFound(f"Pod '{id}' does not exist")
 
+    def release_members(self, id: str) -> Json:
+        return {}
+
     def queue(self) -> list[QueueAnswer]:
         return queued(self._queue)
 

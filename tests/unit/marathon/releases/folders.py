@@ -8,7 +8,7 @@ from random import Random
 import msgspec
 
 from mesosctl.runtime.balancing.backends import select_upstreams
-from mesosctl.shared.marathon_model import parse_app, put, remove, update_app
+from mesosctl.shared.marathon_model import parse_app, put, update_app
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.ingress import IngressRoute
@@ -88,7 +88,6 @@ class FolderRun:
             if second == self._change.cancel_at and self._goal and self.marathon.deployments:
                 self._goal, self._undone_at = 0, self.agents.now
                 self.marathon.cancel(release, startup_check=StartupCheck())
-            self._clean_up_after_failure(release)
             self._send_requests()
             self._advance()
             if until():
@@ -118,6 +117,7 @@ class FolderRun:
         self._leader.advance()
         self._leader.deliver_news()
         self._leader.flush()
+        self._note_failure()
 
     def send(self, folder: Folder, number: int, check: StartupCheck | None, *, force: bool = False) -> str:
         root = self.marathon.root
@@ -138,18 +138,12 @@ class FolderRun:
             app = self.marathon.apps.get(id)
             root = put(root, update_app(app, fields, partial=True) if app else parse_app(fields))
         planned = self.marathon.plan_update(self.marathon.root, root, startup_check=check)
-        return self.marathon.commit_update(planned, force=force).id
+        return self.marathon.commit_update(planned._replace(is_whole=True), force=force).id
 
-    def _clean_up_after_failure(self, release_id: str) -> None:
-        """Do what `app apply` does once the release has failed: cancel it, or else destroy its new apps."""
-        releases = [self._leader.find_release(id) for id in self._change.after if id in self.marathon.apps]
-        if not (self._goal and any(release.failed_app for release in releases)):
-            return
-        self._goal, self._undone_at = 0, self.agents.now
-        if not any(release.state.startswith("roll") for release in releases) and self.marathon.deployments:
-            self.marathon.cancel(release_id, startup_check=StartupCheck())
-        for id in sorted(self.marathon.apps.keys() - self._change.before.keys()):
-            self.marathon.update_root(lambda root, id=id: remove(root, id), force=True)
+    def _note_failure(self) -> None:
+        releases = filter(None, map(self._leader.find_release, self._change.after))
+        if self._goal and any(release.failed_app for release in releases):
+            self._goal, self._undone_at = 0, self.agents.now
 
     def _name_version(self, id: str, number: int) -> str:
         return "v1" if number and id in self._change.after else "v0"
