@@ -252,6 +252,13 @@ class MarathonClient:
         answer = self._get_if_supported(Json, f"/v2/{service}", "/")
         return bool(answer and answer.get("attached"))
 
+    def send_release(self, change: verdict.Change, check: StartupCheck) -> Deployment | None:
+        """Begin a release of apps, pods and groups. Return None for Apache Marathon and 0.12.0, which cannot."""
+        try:
+            return self._request_change("POST", release.PATH, msgspec.to_builtins(change), {}, check)
+        except NotFound, NoSuchMethod:
+            return None
+
     def verdict(self, change: verdict.Change) -> verdict.Verdict | None:
         """Ask whether Marathon would accept a change, and what the consequences would be. Nothing is changed.
 
@@ -262,13 +269,6 @@ class MarathonClient:
         except NotFound, NoSuchMethod, Forbidden:
             return None
         return decode_answer(self._parse_json(answer), verdict.Verdict, self.url)
-
-    def send_release(self, change: verdict.Change, check: StartupCheck) -> Deployment | None:
-        """Begin a release of apps, pods and groups. Return None for Apache Marathon and 0.12.0, which cannot."""
-        try:
-            return self._request_change("POST", release.PATH, msgspec.to_builtins(change), {}, check)
-        except NotFound, NoSuchMethod:
-            return None
 
     def release_members(self, id: str) -> Mapping[str, ReleaseStatus]:
         """Return the state of a release by app id, also for the apps that its rollback has removed. It may be empty."""

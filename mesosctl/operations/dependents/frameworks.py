@@ -36,7 +36,7 @@ def find_refusals(context: ClusterReader) -> list[Problem]:
     # A change of Marathon's principal has a safety check of its own.
     marathons = filter(None, (host_facts.mesos.marathon for host_facts in facts.values()))
     marathon_principals = {marathon.flags.get("mesos_authentication_principal") for marathon in marathons}
-    frameworks = [framework for framework in frameworks if framework.get("principal") not in marathon_principals]
+    frameworks = [framework for framework in frameworks if framework.get("principal", "") not in marathon_principals]
 
     lockouts: dict[str, None] = {}
     for host in (host for host in selected if host.name in answers):
@@ -57,7 +57,7 @@ def describe_lockouts(cluster: Cluster, present: Mapping[str, str], frameworks: 
     desired = security.list_credentials(cluster, authentication)
 
     for framework in frameworks:
-        name, principal = framework.get("name"), framework.get("principal")
+        name, principal = framework.get("name"), framework.get("principal", "")
         # Marathon gets its secret from mesosctl, and replacing the generated passwords is the purpose of a rotation.
         is_generated = cluster.vault and principal in (OPERATOR, AGENT, MARATHON)
         if principal not in present or principal == authentication.marathon or is_generated:

@@ -20,7 +20,7 @@ from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 
-_Runnable = TypeVar("_Runnable", TaskInfo, ExecutorInfo)
+_Runnable = TypeVar("_Runnable", bound=TaskInfo | ExecutorInfo)
 
 
 def confine_task(task: TaskInfo, framework: FrameworkInfo) -> TaskInfo:
