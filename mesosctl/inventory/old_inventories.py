@@ -9,8 +9,8 @@ from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import Cluster, DeclaredCluster, old_defaults
 from mesosctl.model.origins import EDITION
 
-_NEW_KEYS = ("proxy.credentials_for",)
-"""The keys that an upgrade may ask for, and that 0.12.0 does not know."""
+_NEW_KEYS = ("proxy.credentials_for", "frameworks")
+"""The settings that 0.12.0 does not know."""
 
 
 def with_old_values(cluster: DeclaredCluster, edition: int) -> bytes:

@@ -265,6 +265,13 @@ def test_a_rollback_lists_the_lines_that_the_previous_release_needs(tmp_path, te
     assert (yaml.safe_load("\n".join(lines[1:])) or {}) == expected
 
 
+def test_a_rollback_names_the_keys_that_the_previous_release_does_not_know(tmp_path):
+    text = LISTS.replace("secure: false", "frameworks: {spark: {}}")
+
+    (line,) = describe_edits_for_rollback(load(tmp_path, text))
+    assert line.endswith("delete these keys: frameworks")
+
+
 def test_a_rollback_returns_to_no_edition_if_marathon_has_no_principal(team):
     set_up_as_earlier_release(team, HOSTS, NO_EDITION)
     paste_lines(team.anna)
