@@ -41,6 +41,17 @@ def test_a_crash_loop_has_count_exit_status_and_next_start() -> None:
     assert [failing[key] for key in ("crashes", "exitStatus", "nextStartSeconds", "host")] == [8, 3, 12, "a1"]
 
 
+def test_a_crashed_instance_that_finds_no_room_waits_although_another_one_runs() -> None:
+    world = World()
+    world.put(APP | {"instances": 2})
+    world.settle()
+    crash(world, world.running("/a")[0].task_id)
+    assert told(world)[:2] == ("failing", "crash")
+
+    world.clock.advance(60)
+    assert told(world)[:2] == ("waiting", "no-offers")
+
+
 def test_the_executors_explanation_follows_the_exit_status() -> None:
     world = crash_loop(1)
     world.clock.advance(12)

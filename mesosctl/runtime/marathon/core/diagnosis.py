@@ -81,6 +81,8 @@ class _Failing(NamedTuple):
 
     cause: _Cause
     details: FailingInstances
+    is_due: bool
+    """Whether all these instances are past their backoff, and still have no task."""
 
 
 class _Waiting(NamedTuple):
@@ -164,10 +166,8 @@ class Diagnoser:
         unhealthy = self._diagnose_unhealthy(active)
         absent = list(filter(self._agents.is_absent, active))
 
-        # Crashes normally come first. But if the app has no task at all, and is waiting for an agent, then its earlier
-        # crashes are not what holds it up.
-        is_only_waiting = waiting is not None and all(instance.task is None for instance in active)
-        if failing and not is_only_waiting:
+        # Crashes come first, unless the crashed instances are now only waiting for an agent.
+        if failing and not (waiting and failing.is_due):
             cause = failing.cause
         elif waiting:
             cause = _Cause(AppStatus.WAITING, waiting.obstacle.cause, waiting.obstacle.message)
@@ -365,11 +365,12 @@ class Diagnoser:
         `current_app` is the app's current definition. Each instance's consecutive crashes form one `CrashSeries`. If
         any new instance is crashing, the crashes of old instances are ignored.
         """
-        ongoing_series, backoff_seconds = [], 0.0
+        ongoing_series, backoff_seconds, has_task = [], 0.0, False
         for instance in active:
             app = instance.app if instance.task else self._definition(instance)
             if series := self._crashes.find_ongoing_series(instance, app, self._health.healthy(instance)):
                 ongoing_series.append(series)
+                has_task |= instance.task is not None
                 backoff_seconds = max(backoff_seconds, 0.0 if instance.task else self._launcher.delay(app))
         if not ongoing_series:
             return None
@@ -402,7 +403,7 @@ class Diagnoser:
             reason=_describe_crashes(last, crashes, elapsed, is_mixed=is_mixed),
         )
         message = f"{details.reason}, next start in {format_duration(next_start)}" if next_start else details.reason
-        return _Failing(_Cause(AppStatus.FAILING, last.kind.value, message), details)
+        return _Failing(_Cause(AppStatus.FAILING, last.kind.value, message), details, not (has_task or next_start))
 
     def _diagnose_waiting(
         self, app: RunSpec, active: Sequence[Instance], counts: InstanceCounts, connected: bool
