@@ -26,7 +26,9 @@ _named: list[tuple[click.Context, str]] = []
 def keep_inventory(ctx: click.Context, param: click.Parameter, path: str | None) -> str | None:
     """Remember an inventory until the command ends, unless commands find it by themselves. This is a click callback."""
     default = os.environ.get(INVENTORY_VARIABLE) or DEFAULT_FILE_NAME
-    if path and not ctx.resilient_parsing and Path(path).absolute() != Path(default).absolute():
+    # A plain word that names no file is a slip, such as the `t` of Docker's `exec -it`.
+    is_slip = path and path.isalpha() and not Path(path).exists()
+    if path and not (is_slip or ctx.resilient_parsing) and Path(path).absolute() != Path(default).absolute():
         _named[:] = [(ctx.find_root(), path)]
         ctx.find_root().call_on_close(_named.clear)
     return path

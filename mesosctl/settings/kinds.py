@@ -154,7 +154,7 @@ class Number(ScalarKind):
     def __init__(self, low: float, high: float) -> None:
         self.low, self.high = low, high
         self.note = f"{low:g}-{high:g}"
-        self.expected = f"a number from {low:g} to {high:g}"
+        self.expected = f"a number from {low:.10g} to {high:.10g}"
 
     def parse(self, text: str) -> float:
         if not re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,12})?", text):

@@ -162,9 +162,12 @@ def make_rolled_back_error(cause: MesosctlError, lines: Sequence[str]) -> Mesosc
     if isinstance(cause, DeploymentError) and cause.known_cause:
         return MesosctlError(what, where=cause.where, fix=str(cause.known_cause))
 
-    is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
     # The advice for a timeout is to keep waiting, which makes no sense after a rollback.
-    return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)
+    return MesosctlError(what, where=cause.where, fix=None if _is_timeout(cause) else cause.fix)
+
+
+def _is_timeout(error: MesosctlError) -> bool:
+    return isinstance(error, DeploymentError) and not isinstance(error, ReleaseFailed)
 
 
 def make_failed_rollback_error(
@@ -176,4 +179,7 @@ def make_failed_rollback_error(
     because a secret's new value may break the old definition too.
     """
     what = "\n  ".join([cause.what, f"the rollback did not complete: {error.what}", *lines])
-    return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.format_command('list')}")
+    # A timeout's advice says whether the rollback continues.
+    fix = error.fix if _is_timeout(error) else None
+    fix = fix or f"see what is running now: {connection.format_command('list')}"
+    return MesosctlError(what, where=cause.where, fix=fix)

@@ -32,7 +32,10 @@ def add_names(cluster: Cluster, causes: Sequence[Problem]) -> list[Problem]:
         if framework.connected:
             continue
         evidence = f"the framework {framework.name} is disconnected, and has {plural(len(framework.tasks), 'task')}"
-        fix = f"start its scheduler again, or run: mesosctl framework remove {choose_reference(framework, frameworks)}"
+        fix = (
+            "start its scheduler with the present credentials. If that registers under a new id, or is gone for good, "
+            f"run: mesosctl framework remove {choose_reference(framework, frameworks)}"
+        )
         if framework in marathons:
             fix = (
                 "start Marathon again. If it has lost its state, stop these tasks with: "

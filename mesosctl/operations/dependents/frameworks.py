@@ -46,7 +46,10 @@ def find_refusals(context: ClusterReader) -> list[Problem]:
         return []
 
     what = f"frameworks would be locked out, although their tasks keep running: {'; '.join(lockouts)}"
-    fix = "correct the inventory, or the variable or file with the secret; or first stop or reconfigure the scheduler"
+    fix = (
+        "correct the inventory, or the variable or file with the secret. To retire a framework, first stop its "
+        "scheduler and run: mesosctl framework remove PRINCIPAL"
+    )
     return [Problem(FRAMEWORK_LOCKOUT, (), what, fix, may_be_accepted=True)]
 
 

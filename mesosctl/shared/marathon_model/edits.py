@@ -168,7 +168,7 @@ class TreeDraft:
             return
 
         if stored is None:
-            message = f"the app or pod {edit.id} does not exist any more"
+            message = f"no app or pod has the id {edit.id} now, so it cannot have version {edit.based_on}"
         elif edit.based_on:
             message = f"{edit.id} has changed since version {edit.based_on}, and now has version {stored.version}"
         else:
