@@ -141,7 +141,7 @@ def test_a_silent_master_gives_no_answer_rather_than_a_fault(master):
 
 @pytest.mark.parametrize(("accepted", "is_fault"), [("", False), ("prod", False), ("dev, *", False), ("dev", True)])
 def test_marathon_must_accept_the_resources_of_some_agent(master, accepted, is_fault):
-    master.change_agent("a2", roles=frozenset({"prod"}))
+    master.change_agent("a2", reserved={"prod": {"cpus": 1}})
     assert list_faults(launch(default_accepted_resource_roles=accepted)) == ({("", Kind.OFFERS)} if is_fault else set())
 
 
