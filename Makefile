@@ -195,7 +195,8 @@ chaos: system $(VENV)/.ready  ## What faults do to a cluster that works meanwhil
 	$(if $(FAULTS),,$(BIN)/python -m tests.chaos.cuts)
 
 # A broken link or anchor is a warning, and a warning fails the build.
-docs: $(VENV)/docs/.ready  ## The manual as a site with navigation and search, in build/site
+docs: $(VENV)/.dev $(VENV)/docs/.ready  ## The manual as a site with navigation, search and the full reference, in build/site
+	$(BIN)/python -m tests.helpers.reference_pages build/pages/docs/reference
 	$(VENV)/docs/bin/sphinx-build --quiet --fresh-env --fail-on-warning --conf-dir docs/site --doctree-dir build/doctrees . build/site
 	@echo "Open build/site/index.html in a browser."
 

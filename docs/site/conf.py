@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 ROOT = Path(__file__).parents[2]
 CONTENTS = "docs/README.md"
+FULL_PAGES = ROOT / "build/pages"
 
 project = html_title = "mesosctl"
 extensions = ["myst_parser", "sphinx_copybutton"]
@@ -55,6 +56,13 @@ def add_navigation(app: Sphinx, page: str, source: list[str]) -> None:
         source[0] += "\n".join(["\n```{toctree}", ":hidden:", f":caption: {heading}", *entries, "```\n"])
 
 
+def use_full_reference(app: Sphinx, page: str, source: list[str]) -> None:
+    """Replace a reference page with its longer form, which `make docs` has generated from the commands' help."""
+    full_page = FULL_PAGES / f"{page}.md"
+    if full_page.exists():
+        source[0] = full_page.read_text()
+
+
 def write_index_page(app: Sphinx, error: Exception | None) -> None:
     """Copy the start page to index.html, which is the file that web servers look for."""
     if error is None:
@@ -63,4 +71,5 @@ def write_index_page(app: Sphinx, error: Exception | None) -> None:
 
 def setup(app: Sphinx) -> None:
     app.connect("source-read", add_navigation)
+    app.connect("source-read", use_full_reference)
     app.connect("build-finished", write_index_page)

@@ -54,7 +54,7 @@ class Disk:
         metadata=inventory_key(
             # Accept `path` and `mount`, and also `PATH` and `MOUNT` as synonyms.
             Choice({str(kind): kind for kind in DiskType}, {kind.name: str(kind) for kind in DiskType}),
-            "path: a directory that volumes share. mount: a file system that one volume gets whole.",
+            "`path` for a directory that volumes share, or `mount` for a file system that one volume gets whole.",
             example="mount",
         )
     )

@@ -68,7 +68,9 @@ class Ssh:
         "Bastion to go through, or a comma-separated chain; host keys are verified there too.",
         example="ops@bastion.example.com:22",
     )
-    sudo: bool = setting(False, BOOLEAN, "Become root with sudo. On by default for any user but root.", common=True)
+    sudo: bool = setting(
+        False, BOOLEAN, "Become root with sudo, which is on by default for any user but root.", common=True
+    )
     sudo_password: Secret | None = setting(
         None, LOGIN_SECRET, "Password for sudo, if it asks for one.", example="env:SUDO_PASSWORD", common=True
     )

@@ -2,7 +2,7 @@
 
 Every module here has a tuple `IDS` for one subject, and `catalogue` collects them for `mesosctl explain`. A released id
 must keep working, because scripts pass it to `--accept` and read it in JSON output. The texts are Markdown. The tables
-in docs/reference/checks.md are generated from them, so links are relative to that page.
+in the site's docs/reference/checks.md are generated from them, so links are relative to that page.
 
 A reader sees one explanation at a time, and may know nothing about Mesos. So each text explains its own terms.
 """

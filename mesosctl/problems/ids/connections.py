@@ -75,7 +75,7 @@ IDS = (
         IdKind.CONNECTION,
         "wrong-user",
         meaning="The host tells you to log in as another user. Many cloud images do this when you log in as root.",
-        advice="Set `ssh.user` to the user in the message, and set `ssh.sudo: true`.",
+        advice="Set `ssh.user` to the user in the message. mesosctl then becomes root with sudo.",
     ),
     declare(
         IdKind.CONNECTION,

@@ -20,9 +20,9 @@ IDS = (
         meaning="The SSH user is root, or can become root with sudo.",
         consequence="Only root can install packages and services. If sudo logs its input, the keys and passwords that "
         "mesosctl sends end up in that log.",
-        advice="Set `ssh.sudo: true`, and allow the user to run `sh` as root in sudoers. If sudo needs a password, "
-        "pass `-K` or set `ssh.sudo_password`. To keep secrets out of sudo's log, add `Defaults:USER !log_input` to "
-        "sudoers.",
+        advice="Allow the user to run `sh` as root in sudoers, and remove any `ssh.sudo: false`. If sudo needs a "
+        "password, pass `-K` or set `ssh.sudo_password`. To keep secrets out of sudo's log, add "
+        "`Defaults:USER !log_input` to sudoers.",
     ),
     declare(
         IdKind.PREFLIGHT,
@@ -354,7 +354,7 @@ IDS = (
         IdKind.PREFLIGHT,
         "defaults",
         meaning="The hosts' Marathon supports `marathon.secrets`, if that is set. The check also lists the [defaults "
-        "that are left out](defaults.md#defaults-that-are-left-out).",
+        "that are left out](inventory.md#defaults-that-are-left-out).",
         consequence="Apps with secrets would not get them.",
         advice="Remove `marathon.secrets` from the inventory, or use the bundled Marathon.",
     ),

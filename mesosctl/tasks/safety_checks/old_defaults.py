@@ -15,7 +15,7 @@ OLD_DEFAULTS = "old-defaults"
 _CONSENT = f"defaults: {EDITION}"
 _NEXT_STEPS = (
     "If a colleague has added them, update your checkout instead. For the order in which to upgrade and to turn on the "
-    "protections, see `mesosctl explain docs/reference/defaults.md#move-a-cluster-to-todays-defaults`"
+    "protections, see `mesosctl explain docs/reference/inventory.md#move-a-cluster-to-todays-defaults`"
 )
 
 

@@ -63,7 +63,7 @@ argument_specs:
             default: managed
           hosts_file:
             type: bool
-            description: Write the names of all hosts into /etc/hosts.
+            description: Write those names of the hosts that DNS lacks into /etc/hosts.
             default: true
           unmanaged_files:
             type: list

@@ -128,7 +128,7 @@ argument_specs:
                   C([198.51.100.0/24]).'
           hosts_file:
             type: bool
-            description: Write the names of all hosts into /etc/hosts.
+            description: Write those names of the hosts that DNS lacks into /etc/hosts.
             default: true
           packages:
             type: list

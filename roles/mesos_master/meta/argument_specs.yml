@@ -103,7 +103,7 @@ argument_specs:
                   used a certificate, Kerberos or a code.'
           hosts_file:
             type: bool
-            description: Write the names of all hosts into /etc/hosts.
+            description: Write those names of the hosts that DNS lacks into /etc/hosts.
             default: true
           packages:
             type: list

@@ -26,8 +26,6 @@ TESTS_WITH_REAL_PROGRAMS = (
     "tests/integration/logins/test_transport.py::TestSudo::test_put",
     "tests/integration/apps/test_demo.py",  # aiohttp, msgspec, protobuf
 )
-# Before 8.5, click puts other brackets into usage lines than the manual shows.
-NEEDS_NEW_CLICK = "tests/unit/cli/test_command_reference.py::test_the_page_has_the_current_help_of_every_command"
 
 
 def run(*command, folder=SOURCE):
@@ -65,7 +63,7 @@ def test_the_tests_pass_with_the_oldest_packages(python_with_oldest_packages):
     run(python_with_oldest_packages, "-c", IMPORT_ALL)
 
     pytest_command = (python_with_oldest_packages, "-m", "pytest", "--quiet", "-p", "no:cacheprovider")
-    run(*pytest_command, "-m", "not needs and not slow", "--deselect", NEEDS_NEW_CLICK, "tests/unit")
+    run(*pytest_command, "-m", "not needs and not slow", "tests/unit")
     run(*pytest_command, *TESTS_WITH_REAL_PROGRAMS)
 
 

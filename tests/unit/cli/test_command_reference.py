@@ -1,19 +1,8 @@
-"""Every command has a usable help text. GOLDEN=update writes the generated part of docs/reference/commands.md."""
-
-from pathlib import Path
+"""Every command has a usable help text."""
 
 import click
 
-from tests.helpers.recordings.expected_files import assert_same
-from tests.unit.cli.command_reference import HEADING, render_commands, split_help, walk_commands
-
-PAGE = Path(__file__).parents[3] / "docs/reference/commands.md"
-
-
-def test_the_page_has_the_current_help_of_every_command():
-    """tests/unit/project/test_manual.py checks that the examples on the page can be parsed."""
-    written_by_hand, _, _ = PAGE.read_text().partition(HEADING)
-    assert_same(written_by_hand + render_commands(), PAGE)
+from tests.helpers.reference_pages.commands import split_help, walk_commands
 
 
 def test_every_command_with_arguments_has_an_example():

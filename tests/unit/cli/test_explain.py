@@ -1,9 +1,8 @@
-"""`mesosctl explain` knows every id that a command can print. GOLDEN=update writes docs/reference/checks.md."""
+"""`mesosctl explain` knows every id that a command can print."""
 
 import ast
 import importlib
 import re
-from pathlib import Path
 
 import click
 import pytest
@@ -17,10 +16,8 @@ from mesosctl.problems import Problem
 from mesosctl.problems.catalogue import DECLARATIONS, accepts, find_declarations, is_known
 from mesosctl.problems.ids import IdKind
 from mesosctl.tasks.components import COMPONENTS
-from tests.helpers.recordings.expected_files import assert_same
 from tests.helpers.repository.toolkit_source import list_nodes, modules
 
-PAGE = Path(__file__).parents[3] / "docs/reference/checks.md"
 TAKE_AN_ID = ("Problem", "_of_apps", "HostFailure", "TransportError", "AgentChange", "Withdrawal")
 UNHEALTHY = {f"{component.role}-unhealthy" for component in COMPONENTS if component.probe.summary_key}
 
@@ -61,25 +58,6 @@ def test_every_declared_id_is_in_use():
         str(node.value).rstrip(":") for tree in trees for node in list_nodes(tree) if isinstance(node, ast.Constant)
     }
     assert {id for row in DECLARATIONS for id in row.ids} - texts - UNHEALTHY == set(), "keep a former id as an alias"
-
-
-def table(kind):
-    rows = [row for row in DECLARATIONS if row.kind is kind]
-    meaning = {IdKind.PREFLIGHT: "what is checked", IdKind.REFUSAL: "why it is refused"}.get(kind, "meaning")
-    lines = [("id", meaning, "what to do"), ("---", "---", "---")]
-    for row in rows:
-        ids = [*(f"`{id}`" for id in row.ids), *(f"alias `{alias}`" for alias in row.aliases)]
-        description = " ".join(filter(None, (row.meaning, row.consequence, row.method)))
-        lines.append((", ".join(ids), description, row.advice))
-    return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
-
-
-def test_the_manual_has_the_declared_ids():
-    page = PAGE.read_text()
-    for kind in IdKind:
-        old = re.compile(r"^\| id \|.*\n(\|.*\n)+", re.MULTILINE).search(page, page.index(f"## {kind.value}\n"))
-        page = page[: old.start()] + table(kind) + page[old.end() :]
-    assert_same(page, PAGE)
 
 
 @pytest.mark.parametrize(

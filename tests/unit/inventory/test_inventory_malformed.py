@@ -14,7 +14,7 @@ from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Role
 from mesosctl.problems import Severity
 from tests.helpers.cases import limit_cases
-from tests.helpers.repository.inventory_reference import every_key
+from tests.helpers.repository.every_key import every_key
 
 MANY = settings(max_examples=limit_cases(400), deadline=None, suppress_health_check=list(HealthCheck))
 SECRET = "hunter2SESAME"

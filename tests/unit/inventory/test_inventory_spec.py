@@ -24,7 +24,8 @@ from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.section import Overrides, Section, Variants
 from mesosctl.settings.yaml_parser import parse_yaml
 from tests.helpers.recordings.expected_files import assert_same
-from tests.helpers.repository.inventory_reference import every_key, reference
+from tests.helpers.reference_pages import render_page
+from tests.helpers.repository.every_key import every_key
 from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 ROOT = Path(__file__).parents[3]
@@ -121,12 +122,8 @@ def test_every_key_is_explained_briefly() -> None:
             assert len(key.doc) < 250, key.name
 
 
-def test_the_reference_is_the_generated_one() -> None:
-    assert_same(reference(), ROOT / "docs" / "reference" / "inventory.md")
-
-
 def test_the_reference_explains_every_key() -> None:
-    text = reference()
+    text = render_page("inventory.md", is_full=True)
     assert [key.name for section in ALL.values() for key in section.keys.values() if key.doc not in text] == []
 
 

@@ -1,25 +1,15 @@
-"""Every field of a task is implemented, harmless or refused by name, and secrets are not shown.
-
-GOLDEN=update writes docs/reference/mesos-fields.md.
-"""
+"""Every field of a task is implemented, harmless or refused by name, and secrets are not shown."""
 
 from __future__ import annotations
 
 import json
 import math
-import os
-from collections import defaultdict
-from collections.abc import Iterator, Mapping
-from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
 
 from mesosctl.runtime.container_info import limit_of
-from mesosctl.runtime.flags.agent import AgentFlags
-from mesosctl.runtime.flags.base import IgnoredFlag
-from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.master.operator.messages import build_executor_message
 from mesosctl.runtime.master.records import MasterExecutor
 from mesosctl.runtime.master.validation.tasks import _validate_command
@@ -32,10 +22,8 @@ from mesosctl.runtime.protocol.wire import WireMessage, fields
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.task_fields import FIELDS, Place, Support, describe_unsupported_field, place_of
 from mesosctl.runtime.views import make_task_message, task_view
-from mesosctl.settings.flag_values import ISOLATORS
 
 Json = dict[str, Any]
-PAGE = Path(__file__).parents[3] / "docs/reference/mesos-fields.md"
 IMAGE = {"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": "nginx"}}}}
 DOCKER = {"type": "DOCKER", "docker": {"image": "nginx"}}
 VALUE = {"type": "VALUE", "value": {"data": "aHVudGVyMg=="}}
@@ -156,89 +144,3 @@ def test_secrets_and_logins_are_removed_at_every_depth() -> None:
     shown = msgspec.json.encode(views).decode()
     assert [text for text in ("hunter2", "aHVudGVyMg") if text in shown] == []
     assert (shown.count('"https://files/a"'), shown.count('"PW"')) == (4, 4)
-
-
-def code(names: Any) -> str:
-    return ", ".join(f"`{name}`" for name in names)
-
-
-def field_rows() -> Iterator[str]:
-    for message, rules in FIELDS.items():
-        alike = defaultdict(list)
-        for name, rule in rules.items():
-            alike[rule.support, rule.note].append(name)
-        for (support, note), names in alike.items():
-            yield f"| {message.__qualname__} | {code(names)} | {support} | {note} |"
-
-
-def flag_table(implemented: Any, ignored: Mapping[str, IgnoredFlag]) -> str:
-    alike = defaultdict(list)
-    for name, each in sorted(ignored.items()):
-        alike["harmless" if each.is_harmless else "unsupported", each.reason].append(name)
-    rows = [f"| {code(names)} | {support} | {reason} |" for (support, reason), names in alike.items()]
-    rows.sort(key=lambda row: "| harmless |" in row)
-    return "\n".join(
-        (
-            "| names | support | reason |",
-            "| --- | --- | --- |",
-            f"| {code(sorted(implemented))} | implemented | |",
-            *rows,
-        )
-    )
-
-
-def page() -> str:
-    isolators = AgentFlags.ACCEPTED_VALUES["isolation"]
-    rows = "\n".join(field_rows())
-    return f"""\
-# Fields and flags of Mesos
-
-Use this page to check whether the [bundled runtime](../distributions.md) supports a field that your
-[framework](../framework.md) sends, or a flag that you use with Apache Mesos. For the fields of apps, pods and jobs, see
-[their own reference](fields.md).
-
-<!-- Generated from mesosctl/runtime/task_fields.py and mesosctl/runtime/flags by
-`GOLDEN=update pytest tests/unit/master/test_task_fields.py`. -->
-
-| support | meaning |
-| --- | --- |
-| implemented | It works as in Apache Mesos, except as noted. |
-| harmless | It is accepted and ignored, and nothing is lost. |
-| refused | The task ends with TASK_ERROR, and the message names the field. |
-| partly refused | The task ends with TASK_ERROR only if its value conflicts with the note. |
-| unsupported | The flag is ignored. If you set it to another value than its default, you get a warning. |
-
-Those warnings appear in the server's log, in `mesosctl validate` and in `mesosctl check`.
-
-## Fields of TaskInfo, ExecutorInfo and ContainerInfo
-
-A framework describes each task with these messages of Mesos' protocol.
-
-| message | fields | support | note |
-| --- | --- | --- | --- |
-{rows}
-
-## Flags of the master
-
-Set these in the inventory's `mesos.master.flags`.
-
-{flag_table(MasterFlags.declarations(), MasterFlags.ACCEPTED)}
-
-## Flags of the agent
-
-Set these in the inventory's `mesos.agent.flags`.
-
-{flag_table(AgentFlags.declarations(), AgentFlags.ACCEPTED)}
-
-## Isolators
-
-An isolator limits or separates one resource of a task. The agent's flag `isolation` lists the isolators to use.
-
-{flag_table(ISOLATORS - isolators.keys(), isolators)}
-"""
-
-
-def test_the_manual_is_generated_from_the_tables() -> None:
-    if os.environ.get("GOLDEN") == "update":
-        PAGE.write_text(page())
-    assert PAGE.read_text() == page()

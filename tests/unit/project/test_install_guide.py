@@ -8,7 +8,7 @@ import yaml
 
 from mesosctl.cli import COMMANDS
 from mesosctl.inventory.spec_lists import LISTS
-from tests.helpers.repository.inventory_reference import every_key
+from tests.helpers.repository.every_key import every_key
 
 ROOT = Path(__file__).parents[3]
 TABLE = (ROOT / "docs" / "install-guide.md").read_text().partition("\n## ")[0]

@@ -52,8 +52,8 @@ def commands(page: str) -> Iterator[list[str]]:
 
 def inventories(page: str) -> Iterator[str]:
     """Yield each inventory, or part of one. A block that repeats one key lists alternatives, one on each line."""
-    # The examples of docs/reference/fields.md are parts of apps and jobs. The tests that generate it check them.
-    if "mesosctl/apps/definitions/reference" in page:
+    # The examples of docs/reference/fields.md are apps. test_field_reference.py checks them.
+    if page.startswith("# Fields of apps"):
         return
     for block in code_blocks(page):
         keys = re.findall(r"^(\w+):\s", block, re.MULTILINE)

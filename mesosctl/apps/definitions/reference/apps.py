@@ -205,8 +205,8 @@ _PORTS = Topic(
 
 _HEALTH = Topic(
     "Check that it works",
-    introduction="Give every app that has a port a health check. Without one, a task counts as working as soon as it "
-    "has started, so an update may stop the old instances before the new ones answer.",
+    introduction="Give every app that has a port a health check. Without one, a release only waits until the new "
+    "tasks have opened their ports and stay up, so it may stop the old instances before the new ones answer.",
     fields=(
         Field(
             "healthChecks",

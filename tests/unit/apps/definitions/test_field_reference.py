@@ -1,4 +1,4 @@
-"""The reference describes every field as the parser treats it. GOLDEN=update writes docs/reference/fields.md."""
+"""The reference describes every field as the parser treats it."""
 
 import re
 import subprocess
@@ -17,8 +17,6 @@ from mesosctl.runtime.executor.task_life import DEFAULT_KILL_GRACE_SECONDS
 from mesosctl.shared.marathon_model import App, parse_app, parse_pod
 from mesosctl.shared.marathon_model.job import JobSpec
 from mesosctl.shared.marathon_model.json_reader import read
-from tests.helpers.recordings.expected_files import assert_same
-from tests.helpers.repository import field_reference
 from tests.unit.apps.definitions.definition_examples import (
     APACHE_SETUP,
     PRINTED_EXAMPLES,
@@ -71,9 +69,8 @@ def test_marathon_accepts_every_example():
 
 @pytest.mark.parametrize("name", [*PRINTED_EXAMPLES, "the head of the page"])
 def test_marathon_accepts_the_whole_examples(name):
-    text = (
-        print_example(name) if name in PRINTED_EXAMPLES else field_reference.HEAD.split("```")[1].removeprefix("yaml")
-    )
+    page = (ROOT / "docs/reference/fields.md").read_text()
+    text = print_example(name) if name in PRINTED_EXAMPLES else page.split("```")[1].removeprefix("yaml")
     [body] = parse_text(text, "example.yaml").documents
     assert admit_definition(get_kind(body), body)
     assert list_unknown_fields(get_kind(body), body) == []
@@ -126,10 +123,6 @@ def test_the_inventory_keys_that_descriptions_mention_exist():
     mentioned = set(re.findall(r"`((?:tasks|hardening|docker)\.\w+)`", " ".join(texts)))
     assert len(mentioned) > 3
     assert [name for name in mentioned if not look_up(f"inventory.{name}").best] == []
-
-
-def test_the_page_is_the_generated_one():
-    assert_same(field_reference.render_page(), ROOT / "docs/reference/fields.md")
 
 
 def test_no_command_loads_the_descriptions_before_it_needs_them():

@@ -1,19 +1,16 @@
-"""Generates the last part of docs/reference/commands.md from the commands' own usage, help and options."""
+"""Generates the end of docs/reference/commands.md from the commands' own usage, help and options."""
 
 import inspect
 import re
 import textwrap
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 import click
 
 from mesosctl.cli import GROUPS, root
+from tests.helpers.repository.markdown import format_names, format_table, wrap
 
-HEADING = "## All commands\n"
-"""The page is written by hand up to this heading, and generated from there on."""
-
-_NOTE = "<!-- Generated from the commands' help: GOLDEN=update pytest tests/unit/cli/test_command_reference.py -->"
 _SHARED_FROM = 8
 """An option that this many commands have is described under "Shared options", and any other at its first command."""
 _NEVER_SHARED = ("--name", "--timeout")
@@ -45,29 +42,37 @@ def split_help(command: click.Command) -> tuple[list[str], list[str]]:
     return paragraphs, [line.strip() for line in examples.strip().splitlines()[1:]]
 
 
-def render_commands() -> str:
-    """Return the generated part of the page: an index, the shared options, and a section for each command."""
+def render(is_full: bool) -> Iterator[str]:
     commands = dict(walk_commands())
+    if not is_full:
+        yield format_table(("command", "what it does"), _iter_summaries(commands))
+        return
+
     uses = Counter(option for command in commands.values() for option in _describe_options(command))
     frequent = sorted((option for option, count in uses.items() if count >= _SHARED_FROM), key=_find_long_name)
     shared = [option for option in frequent if _find_long_name(option) not in _NEVER_SHARED]
 
-    blocks = [HEADING.strip(), _NOTE]
-    index = [f"- **{title}:** {', '.join(map(_link_command, members))}" for title, members in GROUPS.items()]
-    blocks += ["\n".join(index), "`mesosctl --help-all` prints this list with a summary of each command."]
+    yield "\n".join(f"- **{title}:** {', '.join(map(_link_command, members))}" for title, members in GROUPS.items())
+    yield "### Shared options"
+    yield "Many commands have these options. Each command below lists the ones that it accepts. Two sets have a name:"
+    yield "\n".join(f"- *T{words[1:]}* are {format_names(names)}." for words, names in _OPTION_SETS.items())
+    yield _render_options(shared)
 
-    blocks += [
-        "### Shared options",
-        "Many commands have these options. Each command below lists the ones that it accepts. Two sets have a name:",
-        "\n".join(f"- *T{words[1:]}* are {_list_names(names)}." for words, names in _OPTION_SETS.items()),
-        _render_options(shared),
-    ]
     links = dict.fromkeys(shared, "[Shared options](#shared-options)")
     for name, command in commands.items():
-        blocks += _render_command(name, command, links)
+        yield from _render_command(name, command, links)
         for option in _describe_options(command):
             links.setdefault(option, f"As for [`{name.removeprefix('mesosctl ')}`](#{name.replace(' ', '-')})")
-    return "\n\n".join(blocks) + "\n"
+
+
+def _iter_summaries(commands: dict[str, click.Command]) -> Iterator[tuple[str, str]]:
+    """Yield each top-level command with its summary and its subcommands."""
+    for name in (name for members in GROUPS.values() for name in members):
+        command = commands[f"mesosctl {name}"]
+        summary = _mark_code(command.get_short_help_str(limit=200))
+        if isinstance(command, click.Group):
+            summary += f" Subcommands: {format_names(command.list_commands(click.Context(command)))}."
+        yield f"`{name}`", summary
 
 
 def _link_command(name: str) -> str:
@@ -81,7 +86,7 @@ def _render_command(name: str, command: click.Command, links: dict[tuple[str, st
     level = "###" if name.count(" ") == 1 else "####"
 
     blocks = [f"{level} {name}", f"`Usage: {usage}`"]
-    blocks += [_wrap(_mark_code(paragraph)) for paragraph in paragraphs]
+    blocks += [wrap(_mark_code(paragraph)) for paragraph in paragraphs]
     if examples:
         blocks.append(textwrap.indent("\n".join(examples), "    "))
 
@@ -93,14 +98,10 @@ def _render_command(name: str, command: click.Command, links: dict[tuple[str, st
         names = [_find_long_name(option) for option in options if links.get(option) == link]
         sets = [words for words, members in _OPTION_SETS.items() if set(members) <= set(names)]
         others = [name for name in names if not any(name in _OPTION_SETS[words] for words in sets)]
-        sentences.append(_wrap(f"{link}: {', '.join(filter(None, (*sets, _list_names(others))))}."))
+        sentences.append(wrap(f"{link}: {', '.join(filter(None, (*sets, format_names(others))))}."))
     if sentences:
         blocks.append("\n".join(sentences))
     return blocks
-
-
-def _list_names(names: Iterable[str]) -> str:
-    return ", ".join(f"`{name}`" for name in names)
 
 
 def _describe_options(command: click.Command) -> list[tuple[str, str]]:
@@ -118,17 +119,8 @@ def _find_long_name(option: tuple[str, str]) -> str:
 
 def _render_options(options: list[tuple[str, str]]) -> str:
     rows = [(f"`{spelling}`", _mark_code(" ".join(text.split()))) for spelling, text in options]
-    return _render_table(("option", "meaning"), rows)
-
-
-def _render_table(heading: tuple[str, str], rows: list[tuple[str, str]]) -> str:
-    lines = [" | ".join(cell.replace("|", r"\|") for cell in row) for row in [heading, ("---", "---"), *rows]]
-    return "\n".join(f"| {line} |" for line in lines)
+    return format_table(("option", "meaning"), rows)
 
 
 def _mark_code(text: str) -> str:
     return _CODE.sub(lambda match: match[1] or f"`{match[2]}`", text)
-
-
-def _wrap(paragraph: str) -> str:
-    return textwrap.fill(paragraph, 140, break_on_hyphens=False, break_long_words=False)
