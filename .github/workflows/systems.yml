@@ -1,5 +1,5 @@
 ---
-# Real Ubuntu and Rocky Linux, on GitHub's own runners. docs/reference/tested.md says what has run.
+# Real Ubuntu and Rocky Linux, on GitHub's own runners. docs/limitations.md says what has run.
 name: systems
 on:
   push:

@@ -5,7 +5,7 @@ packages and services that the host should have. It never contacts a host.
 
 This package contains:
 
-    the basic installation   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/ (docs/install-guide.md)
+    the basic installation   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/
     further services         ingress/ (the load balancer), names/ (DNS names of apps), monitoring/
     further host settings    firewall/, network/, packages/, system/
     protection of data       safety_checks/, record/, identity.py

@@ -1,7 +1,7 @@
 """Sets a host's SELinux mode, both now and for the next boot, according to the inventory's key `selinux`.
 
 The module never reboots a host, and leaves hosts without SELinux alone. It implements the chapter "Selinux" of
-docs/install-guide.md.
+the install guide.
 
 There are three mechanisms. setenforce(8) changes only the running mode, and cannot disable SELinux. The configuration
 file takes effect at the next boot. From RHEL 9 on, only the kernel argument `selinux=0` disables SELinux (see

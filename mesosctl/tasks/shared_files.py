@@ -1,7 +1,7 @@
 """The whole table of the files that mesosctl shares with other programs. See `model/shared_files.py`.
 
-docs/reference/shared-files.md is generated from this table. A test checks that every file which a component writes is
-either in the table or in one of the cluster's own folders, and that each key really stops the writes.
+The table in docs/reference/host-changes.md is generated from this one. A test checks that every file which a component
+writes is either in the table or in one of the cluster's own folders, and that each key really stops the writes.
 """
 
 from collections.abc import Iterable
@@ -35,5 +35,5 @@ def advise_on_shared_files(descriptions: Iterable[str]) -> str:
     key = next(file.switch for file in SHARED_FILES if file.matches(paths[0])) or "unmanaged_files"
     return (
         f"if a program such as Puppet manages {files}, an inventory key like `{key}` can leave each file to that "
-        "program; see `mesosctl explain docs/reference/shared-files.md`"
+        "program; see `mesosctl explain docs/reference/host-changes.md#files-that-other-programs-manage`"
     )

@@ -29,7 +29,7 @@ Obstacle = Callable[[Cluster], str]
 
 @dataclass(frozen=True, slots=True)
 class Chapter:
-    """A chapter of the install guide, with its title in docs/install-guide.md."""
+    """A chapter of the install guide, with its title in docs/migrating.md."""
 
     title: str
     tests: tuple[str, ...]

@@ -24,7 +24,7 @@ def build_marathon_line(address: str) -> str:
 
 def read_curl_line() -> str:
     """Return the manual's line that posts nginx.json."""
-    [line] = re.findall(r"^(curl .*nginx\.json.*)", (ROOT / "docs/install-guide.md").read_text(), re.MULTILINE)
+    [line] = re.findall(r"^(curl .*nginx\.json.*)", (ROOT / "docs/migrating.md").read_text(), re.MULTILINE)
     return line
 
 

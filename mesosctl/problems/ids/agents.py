@@ -97,7 +97,7 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "docker-containers",
-        meaning="A change of [`docker.settings`](shared-files.md#dockers-daemonjson) would stop the host's containers, "
+        meaning="A change of [`docker.settings`](host-changes.md#dockers-daemonjson) would stop the host's containers, "
         "or cannot take effect while they run.",
         advice="Run `mesosctl drain HOST`, and stop the containers that are not tasks. Then run `mesosctl bootstrap "
         "--limit HOST` and `mesosctl undrain HOST`.",
@@ -148,7 +148,7 @@ IDS = (
         "docker-release",
         meaning="The repository that `docker.source` selects has no Docker package for the host's operating system or "
         "release.",
-        advice="Set [`docker.source`](../systems.md#choose-where-docker-comes-from) to `os` for the system's own "
+        advice="Set [`docker.source`](../offline.md#choose-where-docker-comes-from) to `os` for the system's own "
         "package, to `docker` for Docker's repository, or to `none` if you install Docker yourself.",
     ),
     declare(

@@ -61,7 +61,7 @@ IDS = (
         "addresses, or does not have the expected one. With a wrong address, its services would be unreachable.",
         advice="Write the [right address](../networks.md#names-aliases-and-nat) into the inventory: `host_settings: "
         "{NAME: {address: ADDRESS}}`. If an installed host has [lost its "
-        "address](../networks.md#if-a-hosts-address-changes-or-is-missing), "
+        "address](../networks.md#choose-one-of-two-networks), "
         "check its network interface and its DHCP lease.",
         aliases=("address",),
     ),
@@ -192,7 +192,7 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "proxy-login",
-        meaning="The proxy [rejects the user name and password](proxy.md#the-proxy-test) in the inventory, or "
+        meaning="The proxy [rejects the user name and password](../proxy.md#test-the-proxy) in the inventory, or "
         "offers only NTLM or Kerberos authentication. With these settings, the hosts' downloads would fail.",
         advice="Correct `proxy.username` and `proxy.password`. For NTLM or Kerberos, [use a "
         "relay](../proxy.md#proxies-with-ntlm-or-kerberos). If the password will only become valid later, add "
@@ -203,7 +203,7 @@ IDS = (
         IdKind.REFUSAL,
         "proxy-blocked",
         meaning="A host reaches a package source now, but [would not with the new proxy "
-        "settings](proxy.md#the-proxy-test). Or the proxy sends a block page instead of the package sources or a "
+        "settings](../proxy.md#test-the-proxy). Or the proxy sends a block page instead of the package sources or a "
         "Docker mirror.",
         advice="Ask the proxy's administrator to allow the server, or add it to `proxy.no_proxy`. If the hosts do not "
         "need it, add `--accept proxy-blocked`.",
@@ -219,7 +219,7 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "proxy-unreachable",
-        meaning="Hosts whose downloads work now [cannot reach the new proxy](proxy.md#the-proxy-test). After the "
+        meaning="Hosts whose downloads work now [cannot reach the new proxy](../proxy.md#test-the-proxy). After the "
         "change, their downloads would fail.",
         advice="Correct the address and port in `proxy.http` and `proxy.https`. If the new proxy will only start "
         "later, add `--accept proxy-unreachable`.",

@@ -252,7 +252,7 @@ IDS = (
         meaning="The host's tools can use the HTTP proxy in the inventory.",
         consequence="Packages and images are downloaded through the proxy, so wrong settings make the installation "
         "and new tasks fail.",
-        method="The hosts make [the proxy test](proxy.md#the-proxy-test). A proxy that does not answer is only a "
+        method="The hosts make [the proxy test](../proxy.md#test-the-proxy). A proxy that does not answer is only a "
         "warning.",
         advice="Run `mesosctl proxy test` for details. Then correct `proxy.http`, `proxy.https`, `proxy.username` or "
         "`proxy.password` in the inventory.",

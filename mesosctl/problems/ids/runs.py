@@ -75,7 +75,7 @@ IDS = (
         IdKind.FAILURE,
         "key-accepted",
         meaning="An SSH key that you revoked still gives access to the host. It is listed in [a line that mesosctl "
-        "does not manage](ssh.md#where-the-keys-are-installed).",
+        "does not manage](../ssh.md#which-keys-mesosctl-installs).",
         advice="Delete the key from the files that the message lists, or have your configuration management delete "
         "it. Then run the same command again.",
     ),

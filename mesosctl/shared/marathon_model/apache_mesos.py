@@ -4,7 +4,7 @@ Clusterd is a fork of Apache Mesos. The table `DIFFERENCES` is at the end of the
 finds the affected fields of a definition, and a text that says what happens.
 
 Marathon uses the table to refuse some definitions, and `mesosctl app apply` uses it to print warnings. The table is
-also the source of docs/reference/apache-differences.md, and of the plan that is shown before a cluster is moved to
+also the source of a table in docs/distributions.md, and of the plan that is shown before a cluster is moved to
 Apache Mesos.
 
 A "command app" is an app that does not have a container of the type DOCKER. The texts for users call such an app just

@@ -6,7 +6,7 @@ addresses that no proxy can serve. Each host adds its own names, which `list_own
 An exception holds for all ports of its server, because curl, wget, apt and Java cannot tell ports apart. git is the
 opposite: it matches only the ports that it is given, so it gets every port that an entry names.
 
-docs/reference/proxy.md lists what a tool cannot express, and tests/cluster/proxy/route_matrix.py checks that list.
+docs/proxy.md lists what a tool cannot express, and tests/cluster/proxy/route_matrix.py checks that list.
 """
 
 import ipaddress

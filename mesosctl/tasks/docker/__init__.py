@@ -9,6 +9,6 @@ For daemon.json, `daemon_state` reads what is mesosctl's, `daemon_change` comput
 `daemon_keys` says what each key needs, and `daemon_writer` applies the result with the shell code of `daemon_script`.
 `container_probe` then tests the engine.
 
-In the install guide (docs/install-guide.md), this package covers the chapter "Add docker.repo for yum", and provides
+In the install guide, this package covers the chapter "Add docker.repo for yum", and provides
 the engine that the chapter "Slave on Docker" needs.
 """

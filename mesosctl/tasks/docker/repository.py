@@ -1,6 +1,6 @@
 """Decides where an agent's Docker packages come from, and adds Docker's repository to apt, dnf or yum if needed.
 
-This implements the chapter "Add docker.repo for yum" of docs/install-guide.md. The chapter was first written for
+This implements the chapter "Add docker.repo for yum" of the install guide. The chapter was first written for
 yum.dockerproject.org, which was shut down in 2020 and replaced by download.docker.com.
 
 With apt, the host fetches the signing key itself, using apt's downloader and thus apt's proxy. If the host already has

@@ -3,7 +3,7 @@
 They are set only for the bundled runtime. `Capability.ENDLESS_ABSENCE` means that a cluster's masters and agents are of
 that runtime. The bundled runtime's programs have the same defaults as Apache's, which kill tasks after 15 minutes
 without their agent, and after a week without Marathon. Every release of the runtime knows these flags, and flags in the
-inventory override them. See docs/reference/timeouts.md.
+inventory override them. See docs/reference/failures.md.
 """
 
 from mesosctl.model import Cluster

@@ -1,6 +1,6 @@
 """Configures the programs on each host to use the inventory's HTTP proxy.
 
-This covers the chapters "Proxy", "Wget Proxy", "Docker Proxy", "Maven Proxy" and "Git Proxy" of docs/install-guide.md.
+This covers the chapters "Proxy", "Wget Proxy", "Docker Proxy", "Maven Proxy" and "Git Proxy" of the install guide.
 Each tool that can use a proxy has one module, here or in `tools/`, and `configuration.py` lists them all.
 `overrides/` disables a host's older settings.
 

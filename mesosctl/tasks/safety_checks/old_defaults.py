@@ -103,7 +103,7 @@ def check_docker_folder(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
             f"Docker on {host_list(hosts, 60)} would get its updates from the repository's folder rhel/8. The next "
             "`mesosctl patch` would then install a much newer version, and a mirror must have that folder",
             [OldDefault("docker.rpm_folder", "centos", "Docker stays at 26.1.3, without security fixes")],
-            "Or set that key to rhel; see `mesosctl explain docs/systems.md#get-docker-updates-on-release-8`",
+            "Or set that key to rhel; see `mesosctl explain docs/offline.md#get-docker-updates-on-release-8`",
             may_be_accepted=True,
         )
 

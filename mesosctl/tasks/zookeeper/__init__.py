@@ -1,4 +1,4 @@
-"""Installs and configures ZooKeeper, as in the chapter "ZooKeeper" of docs/install-guide.md.
+"""Installs and configures ZooKeeper, as in the chapter "ZooKeeper" of the install guide.
 
 The modules, in the order in which they are applied:
 

@@ -1,6 +1,6 @@
 """The checks that `mesosctl verify` runs for the Mesos masters and agents: their settings, programs and services.
 
-"The guide" below is docs/install-guide.md, which describes the manual installation that mesosctl automates.
+"The guide" below is the install guide (docs/migrating.md), the manual installation that mesosctl automates.
 """
 
 from collections.abc import Sequence

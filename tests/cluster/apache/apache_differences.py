@@ -1,4 +1,4 @@
-"""The steps of the scenario with Apache Mesos that follow the advice of docs/reference/apache-differences.md.
+"""The steps of the scenario with Apache Mesos that follow the advice of docs/distributions.md.
 
 Each leaves the cluster without its apps.
 """

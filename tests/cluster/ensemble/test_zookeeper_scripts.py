@@ -76,7 +76,7 @@ def test_the_commands_work_or_print_one_line(cluster, user):
 
 
 def test_only_root_can_log_in_with_the_line_of_the_manual(cluster):
-    manual = (ROOT / "docs/install-guide.md").read_text()
+    manual = (ROOT / "docs/migrating.md").read_text()
     [line] = (line.strip() for line in manual.splitlines() if line.endswith("| zkCli.sh"))
     status, output = type_on(cluster.lab, "h1", line)
     assert (status, "Insufficient permission" in output) == (0, False), output

@@ -24,7 +24,7 @@ from tests.helpers.ports import free_port
 from tests.helpers.sites.proxies import OUTSIDE, PASSWORD, USER, running
 from tests.helpers.tiers import needs
 
-MANUAL = Path(__file__).parents[3] / "docs/reference/proxy.md"
+MANUAL = Path(__file__).parents[3] / "docs/proxy.md"
 SQUIDS = {
     "basic program /usr/lib/squid/basic_ncsa_auth {folder}/passwords": (
         "open",

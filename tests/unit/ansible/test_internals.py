@@ -59,8 +59,7 @@ def test_the_message_and_the_manual_name_the_version_that_ci_tests():
 
     assert f"tested with ansible-core up to {pin}." in message
     assert f"-m pip install --upgrade 'ansible-core<={pin}'" in message
-    for page in ("docs/ansible.md", "docs/reference/ansible.md"):
-        assert set(re.findall(r"ansible-core<=([\d.]+)", (ROOT / page).read_text())) == {pin}
+    assert re.findall(r"ansible-core<=([\d.]+)", (ROOT / "docs/ansible.md").read_text()) == [pin]
 
 
 class ActionThatRaises:

@@ -67,7 +67,7 @@ def test_a_checkout_prints_its_own_pages(name):
 @pytest.mark.parametrize(
     ("name", "nearest"),
     [
-        ("docs/proxi.md", "docs/proxy.md, docs/reference/proxy.md"),
+        ("docs/proxi.md", "docs/proxy.md"),
         ("docs/reference/jobs.md", "docs/jobs.md, docs/reference/fields.md"),
         ("changelog.md", "CHANGELOG.md"),
         ("docs/teams.md", "docs/users.md"),

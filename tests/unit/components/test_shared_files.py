@@ -27,7 +27,7 @@ from tests.helpers.recordings.expected_files import assert_same
 from tests.unit.components.made_up import KEYS, facts_of
 
 ROOT = Path(__file__).parents[3]
-PAGE = ROOT / "docs/reference/shared-files.md"
+PAGE = ROOT / "docs/reference/host-changes.md"
 OWN_FILES = (
     *("/etc/systemd/system/*.service", "/etc/init.d/*", "/etc/mesos*", "/etc/zookeeper/*"),
     *("/usr/bin/gitproxy*", "/usr/local/bin/*", "/usr/local/sbin/*", "/usr/local/etc/mesos/*", "/usr/local/lib/*"),
@@ -198,7 +198,7 @@ def test_an_upgrade_writes_the_agents_proxy_file_and_notes_it_for_a_rollback():
 
 def test_the_manual_shows_the_table():
     rows = [
-        "| files | mesosctl writes | to leave them alone | what happens without that content |",
+        "| shared files | mesosctl writes | to leave them alone | what happens without that content |",
         "| --- | --- | --- | --- |",
     ]
     for file in SHARED_FILES:
@@ -221,4 +221,4 @@ def test_the_manual_shows_the_table():
     ],
 )
 def test_only_a_shared_file_gets_the_advice_to_leave_it_to_its_owner(description, is_shared):
-    assert ("explain docs/reference/shared-files.md" in advise_on_shared_files([description])) is is_shared
+    assert ("explain docs/reference/host-changes.md" in advise_on_shared_files([description])) is is_shared

@@ -193,7 +193,7 @@ def test_the_command_reports_the_host_and_the_file(cli, installed):
     [failed] = [check for check in document["promises"] if check["status"] == "broken"]
     difference, _, advice = failed["message"].partition("; ")
     assert (failed["host"], difference) == ("a1", f"{DROP_IN.removeprefix('file ')} (differs)")
-    assert "mesosctl explain docs/reference/shared-files.md" in advice
+    assert "mesosctl explain docs/reference/host-changes.md#files-that-other-programs-manage" in advice
     assert (document["not_checked"][-1]["chapter"], document["not_checked"][-1]["hosts"]) == ("Managed files", ["m1"])
 
     report = Xml.parse("report.xml")

@@ -35,10 +35,8 @@ def list_reasons(cluster, selected, outcomes):
 
 
 def test_the_chapters_are_those_of_the_manual_and_name_existing_checks():
-    first_table = (ROOT / "docs/install-guide.md").read_text().partition("\n## ")[0]
-    assert [chapter.title for chapter in GUIDE_CHAPTERS] == re.findall(
-        r"^\| ([A-Z][^|]*) \|", first_table, re.MULTILINE
-    )
+    table = (ROOT / "docs/migrating.md").read_text().partition("| chapter |")[2].partition("\n\n")[0]
+    assert [chapter.title for chapter in GUIDE_CHAPTERS] == re.findall(r"^\| ([A-Z][^|]*) \|", table, re.MULTILINE)
 
     for chapter in GUIDE_CHAPTERS:
         for pattern in chapter.tests:

@@ -19,7 +19,7 @@ from tests.helpers.recordings.expected_files import assert_same
 from tests.helpers.runtime.marathon_core import World
 from tests.unit.marathon.diagnoses import crash, launch
 
-PAGE = Path(__file__).parents[3] / "docs/reference/apache-differences.md"
+PAGE = Path(__file__).parents[3] / "docs/distributions.md"
 DOCKER = {"type": "DOCKER", "docker": {"image": "db"}}
 VOLUME = {"containerPath": "data", "mode": "RW", "persistent": {"size": 8}}
 SECRET = {"secrets": {"key": {"source": "key"}}, "env": {"KEY": {"secret": "key"}}}
@@ -54,7 +54,8 @@ def test_the_manual_has_every_difference():
     rows = ((row.concerns, row.what, row.fix, in_apply(row), IN_A_MOVE[row.effect]) for row in DIFFERENCES)
     table = "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
-    assert_same(re.sub(r"(?<=\| --- \|\n)(\|.*\n)*", lambda _: table, PAGE.read_text()), PAGE)
+    page = re.sub(r"(\| concerns \|.*\n.*\n)(\|.*\n)*", lambda match: match[1] + table, PAGE.read_text())
+    assert_same(page, PAGE)
 
 
 @pytest.mark.parametrize(

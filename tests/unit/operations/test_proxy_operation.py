@@ -368,7 +368,7 @@ def test_the_advice_for_a_plain_port_keeps_the_login(cli, proxy):
 
 
 def test_plan_points_to_the_keys_when_a_shared_file_of_an_installed_host_has_drifted(cli, hosts, proxy):
-    page = "docs/reference/shared-files.md"
+    page = "docs/reference/host-changes.md#files-that-other-programs-manage"
     assert page not in cli("plan", 2).out
     cli("bootstrap -y")
 

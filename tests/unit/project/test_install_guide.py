@@ -1,4 +1,4 @@
-"""The page that maps the install guide to mesosctl names keys, commands and files that exist."""
+"""The table that maps the install guide to mesosctl names keys, commands and files that exist."""
 
 import re
 from pathlib import Path
@@ -11,8 +11,8 @@ from mesosctl.inventory.spec_lists import LISTS
 from tests.helpers.repository.every_key import every_key
 
 ROOT = Path(__file__).parents[3]
-TABLE = (ROOT / "docs" / "install-guide.md").read_text().partition("\n## ")[0]
-ROWS = [line.split("|")[1:-1] for line in TABLE.splitlines() if line.startswith("| ")][2:]
+TABLE = (ROOT / "docs/migrating.md").read_text().partition("| chapter |")[2].partition("\n\n")[0]
+ROWS = [line.split("|")[1:-1] for line in TABLE.splitlines()[2:]]
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0].strip())

@@ -13,7 +13,11 @@ hosts:
   server: {address: 192.0.2.2, roles: [zookeeper, master, marathon]}
   both: {address: 192.0.2.3, roles: [zookeeper, master, marathon, agent, ingress]}
 """
-ROWS = {"agent": "An agent", "server": "A server", "both": "A server that is also an agent and an ingress"}
+ROWS = {
+    "agent": "An agent",
+    "server": "A server with ZooKeeper, a master and Marathon",
+    "both": "Such a server that is also an agent and an ingress",
+}
 
 
 def test_the_table_of_memory_agrees_with_the_check():

@@ -1,6 +1,6 @@
 """Sets git's proxy: `http.proxy` for http(s):// remotes, and the script `gitproxy` for git:// remotes.
 
-`gitproxy` tunnels through the proxy with socat, as in the chapter "Git Proxy" of docs/install-guide.md. For the
+`gitproxy` tunnels through the proxy with socat, as in the chapter "Git Proxy" of the install guide. For the
 formats, see git-config(1), gitcredentials(7) and socat(1).
 
 Every account reads /etc/gitconfig, and git prefers it to variables. So private credentials come from the helper

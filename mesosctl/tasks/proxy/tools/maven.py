@@ -1,6 +1,6 @@
 """Sets Maven's proxy, with `<proxy>` elements in the settings.xml of each user in `proxy.users`.
 
-This automates the chapter "Maven Proxy" of docs/install-guide.md. Maven has one file for all its settings, so the
+This automates the chapter "Maven Proxy" of the install guide. Maven has one file for all its settings, so the
 module `maven_settings` merges mesosctl's elements into the user's existing file.
 """
 

@@ -191,7 +191,7 @@ class ConfigFiles:
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class WrittenFiles:
-    """The files that a tool shares with the site. They become a row of docs/reference/shared-files.md."""
+    """The files that a tool shares with the site. They become a row of docs/reference/host-changes.md."""
 
     paths: Mapping[str, OwnLines | None]
     """Each path, with `~` for a home, and the patterns for mesosctl's lines, or None for a merged file.

@@ -1,6 +1,6 @@
 """Sets wget's proxy, with a block of lines in /etc/wgetrc and in the .wgetrc of each user in `proxy.users`.
 
-This automates the chapter "Wget Proxy" of docs/install-guide.md. wget2, which Fedora installs as wget, reads
+This automates the chapter "Wget Proxy" of the install guide. wget2, which Fedora installs as wget, reads
 /etc/wget2rc instead. For the formats, see "Wgetrc Commands" in wget's manual, and wget2(1).
 """
 
