@@ -18,13 +18,13 @@ lazy import json
 lazy import shutil
 
 import click
-lazy import yaml
 lazy from rich.console import Console
 
 from mesosctl.cli.suggestions import add_inventory
 from mesosctl.errors import ExitCode
 from mesosctl.support.snippets import is_snippet_line
 from mesosctl.support.text import prefix_lines, printable
+lazy from mesosctl.support.yaml_writer import format_yaml
 
 Fields = dict[str, object]
 """The fields of a document. They must not contain a secret that the user has not asked for."""
@@ -223,12 +223,6 @@ def render[Result](
         click.echo(separator + format_yaml(content), nl=False)
     else:
         click.echo(json.dumps(content, indent=None if is_one_of_many else 2))
-
-
-def format_yaml(document: object) -> str:
-    # A round trip through JSON turns tuples into lists and enum members into strings, as in the JSON output.
-    plain = json.loads(json.dumps(document))
-    return yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, default_flow_style=None, width=100)
 
 
 def show_would_change(change: str, output: str = "text") -> ExitCode:

@@ -6,7 +6,7 @@ also left out of JSON output, because it may quote the user's files, and those m
 
 from collections.abc import Iterable, Mapping
 
-lazy import yaml
+lazy from mesosctl.support.yaml_writer import format_yaml
 
 _INDENT = " " * 8
 
@@ -28,10 +28,6 @@ def format_yaml_lines(fields: Mapping[str, object]) -> list[str]:
     """Return these fields of a definition as lines of YAML. A nested list or mapping of plain values takes one line."""
     lines: list[str] = []
     for name, value in fields.items():
-        # With None, PyYAML puts a mapping of plain values on one line. That must not happen to the top level.
-        flow_style = None if isinstance(value, dict | list) else False
-        text = yaml.safe_dump(
-            {name: value}, default_flow_style=flow_style, sort_keys=False, allow_unicode=True, width=2**20
-        )
-        lines += text.splitlines()
+        # The top level must not be put in brackets.
+        lines += format_yaml({name: value}, width=2**20, is_compact=isinstance(value, dict | list)).splitlines()
     return lines

@@ -11,15 +11,14 @@ If the argument `replaces_definition` is true, an update replaces the whole defi
 defaults. Otherwise omitted fields keep their values.
 """
 
-import difflib
 import json
 import re
 from dataclasses import dataclass
 from itertools import takewhile
 from typing import Any
+lazy import difflib
 
 import msgspec
-import yaml
 
 from mesosctl.clients.specs import definition_of, is_pod
 from mesosctl.shared.hidden_values import ValueKind, mask_sensitive_fields, mask_value
@@ -38,6 +37,7 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model import app as app_module
 from mesosctl.shared.marathon_model import app_parser as app_parser_module
+lazy from mesosctl.support.yaml_writer import format_yaml
 
 Json = dict[str, Any]
 
@@ -226,4 +226,4 @@ def _extract_unknown(value: Any) -> Any:
 
 
 def _to_yaml_lines(definition: Json) -> list[str]:
-    return yaml.safe_dump(definition, sort_keys=True, allow_unicode=True, width=1000).splitlines()
+    return format_yaml(definition, width=1000, sort_keys=True, is_compact=False).splitlines()

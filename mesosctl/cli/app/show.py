@@ -17,8 +17,9 @@ from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.output.app_access import format_access, format_access_warnings, format_log_excerpt
 from mesosctl.cli.output.times import format_age, format_ago
-from mesosctl.cli.screen import echo, format_yaml, render
+from mesosctl.cli.screen import echo, render
 from mesosctl.shared.marathon_model.single_instance import MAY_RUN_TWICE, NEVER_TWICE
+lazy from mesosctl.support.yaml_writer import format_yaml
 
 STATUS_COLOURS = {
     "running": "green",

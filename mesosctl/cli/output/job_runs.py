@@ -16,11 +16,12 @@ from mesosctl.apps.operations.job_run import JobRunPlan, RunEvent, RunRemark, Ru
 from mesosctl.apps.operations.job_stop import JobStopPlan
 from mesosctl.apps.operations.jobs import extract_definition
 from mesosctl.cli.common import print_table
-from mesosctl.cli.screen import Fields, echo, echo_task_output, format_yaml, show_would_change
+from mesosctl.cli.screen import Fields, echo, echo_task_output, show_would_change
 from mesosctl.cli.view import MarathonView
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
+lazy from mesosctl.support.yaml_writer import format_yaml
 
 _STATE_WORDS: Mapping[str, str] = {
     RunState.INITIAL: "waiting",

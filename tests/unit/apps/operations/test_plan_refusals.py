@@ -13,9 +13,9 @@ from mesosctl.apps.operations.apply import ApplyApps
 from mesosctl.apps.operations.run import RunApps
 from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.apps.operations.update import UpdateApp, UpdatePlan
-from mesosctl.cli.screen import format_yaml
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.shared.marathon_model import app_json, parse_app
+from mesosctl.support.yaml_writer import format_yaml
 from tests.unit.apps.stored_apps import Stored
 
 WEB = {"id": "/web", "cmd": "serve", "env": {"DEBUG": "1"}, "healthChecks": [{"path": "/"}, {"path": "/up"}]}
