@@ -21,6 +21,7 @@ lazy import tempfile
 lazy import traceback
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from mesosctl import __version__
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
@@ -184,6 +185,12 @@ class LazyGroup(click.Group):
         module, _, attribute = location.partition(":")
         command: click.Command = getattr(importlib.import_module(f"mesosctl.cli.{module}"), attribute)
         return command
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Complete the name of a command or an option. click's own method would import every matching command."""
+        names = [name for name in COMMANDS if name.startswith(incomplete)]
+        options = click.Command.shell_complete(self, ctx, incomplete)
+        return [*(CompletionItem(name, help=COMMANDS[name][1]) for name in names), *options]
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]

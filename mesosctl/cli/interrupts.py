@@ -9,10 +9,10 @@ import _thread
 import signal
 import sys
 import time
-import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
+lazy import traceback
 
 # After the last delay, the interrupt is raised wherever the thread is. If it is still inside those libraries, it is
 # most likely waiting, and a wait is safe to interrupt.

@@ -9,12 +9,12 @@ The type variables `P`, `E` and `R` stand for an operation's plan, its progress 
 from functools import partial
 
 from mesosctl.cli.connection import announce_cluster
-from mesosctl.cli.questions import add_cluster_name, confirm
 from mesosctl.cli.screen import echo
 from mesosctl.cli.view import MarathonView, Presenter, View
 from mesosctl.errors import ExitCode
 lazy from mesosctl.apps.inspection.connection import ClusterConnection
 lazy from mesosctl.apps.operations import base as marathon
+lazy from mesosctl.cli.questions import add_cluster_name, confirm
 lazy from mesosctl.operations.base import Outcome, Plan
 lazy from mesosctl.operations.local import LocalOperation
 

@@ -18,8 +18,16 @@ class SecretClient:
 
     def secrets(self) -> dict[str, SecretStatus]:
         """Return the status of each secret that the user may use, by name."""
+        return self._list({})
+
+    def find(self, name: str) -> SecretStatus | None:
+        """Return the status of a secret, or None if it does not exist or the user may not use it."""
+        # An earlier release of Marathon ignores the name, and lists all secrets.
+        return self._list({"name": name}).get(name)
+
+    def _list(self, query: dict[str, str]) -> dict[str, SecretStatus]:
         try:
-            answer = self._marathon.request("GET", PATH)
+            answer = self._marathon.request("GET", PATH, query=query)
         except NotFound:
             fix = "secrets need mesosctl's bundled Marathon"
             raise MarathonError("this Marathon cannot store secrets", where=self._marathon.url, fix=fix) from None

@@ -168,9 +168,18 @@ def fetch_definitions(marathon: MarathonClient, ids: Collection[str]) -> dict[st
                 definitions[id] = fetch_definition(marathon, id)
         return definitions
 
-    definitions = {app.id: app.spec for app in marathon.apps(id=posixpath.commonpath(list(ids)), embed=("tasks",))}
+    definitions = {app.id: app.spec for app in fetch_apps(marathon, ids, embed=("tasks",))}
     definitions |= {pod.id: pod.spec for pod in fetch_pods(marathon, set(ids) - definitions.keys())}
     return {id: definitions[id] for id in ids if id in definitions}
+
+
+def fetch_apps(marathon: MarathonClient, ids: Collection[str], *, embed: Sequence[str]) -> list[AppOrPod]:
+    """Return those of these apps that exist, with the parts of their state that `embed` lists."""
+    wanted = set(ids)
+    # Marathon lists the apps whose id contains a text. The common path of only two ids may match a whole cluster.
+    texts = sorted(wanted) if len(wanted) <= MAX_SINGLE_LOOKUPS else [posixpath.commonpath(wanted)]
+    apps = {app.id: app for text in texts for app in marathon.apps(id=text, embed=embed) if app.id in wanted}
+    return list(apps.values())
 
 
 def fetch_pods(marathon: MarathonClient, ids: Collection[str]) -> list[AppOrPod]:

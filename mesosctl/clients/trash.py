@@ -11,11 +11,10 @@ The agent of Apache Mesos has no trash, so only its live volumes are reported.
 """
 
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import asdict, dataclass, replace
+lazy from concurrent.futures import ThreadPoolExecutor
 
-from mesosctl.clients import endpoints
 from mesosctl.clients.specs import has_volumes, is_pod
 from mesosctl.clients.volumes import (
     PARALLEL,
@@ -30,9 +29,10 @@ from mesosctl.clients.volumes import (
     request_agent_json,
 )
 from mesosctl.errors import MesosctlError
-from mesosctl.model import DeclaredCluster, Host, Role
-from mesosctl.model.distribution import Capability
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.clients import endpoints
+lazy from mesosctl.model import DeclaredCluster, Host, Role
+lazy from mesosctl.model.distribution import Capability
 
 
 def id_prefix(app: str) -> str:

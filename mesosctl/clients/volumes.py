@@ -7,17 +7,17 @@ requests use only the route `/state`, which is the same in every release of meso
 
 import re
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any
+lazy from concurrent.futures import ThreadPoolExecutor
 
-from mesosctl.clients import endpoints
 from mesosctl.errors import MesosctlError
-from mesosctl.facts.mesos import MesosFacts
-from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.support.frozen import frozen
 from mesosctl.transport.http.client import HttpClient
+lazy from mesosctl.clients import endpoints
+lazy from mesosctl.facts.mesos import MesosFacts
+lazy from mesosctl.model import DeclaredCluster, Host, Role
 
 Json = dict[str, Any]
 Connect = Callable[[str], HttpClient]

@@ -11,26 +11,26 @@ Marathon.
 
 import json
 import os
-import secrets
 import signal
 import socket
-import subprocess
 import sys
-import tempfile
-import urllib.error
-import urllib.request
 from collections.abc import Mapping
 from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
+lazy import secrets
+lazy import subprocess
+lazy import tempfile
+lazy import urllib.error
+lazy import urllib.request
 
 from mesosctl.dev.docker import DEFAULT_SOCKET, find_reachable_socket, remove_containers
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState, state_home
-from mesosctl.shared.trees import delete_tree
-from mesosctl.support.atomic_files import write_atomically
-from mesosctl.support.polling import wait_until
+lazy from mesosctl.model.private_files import lock_state_folder, write_private
+lazy from mesosctl.shared.trees import delete_tree
+lazy from mesosctl.support.atomic_files import write_atomically
+lazy from mesosctl.support.polling import wait_until
 
 READY_SECONDS = 60.0
 STOP_SECONDS = 30.0

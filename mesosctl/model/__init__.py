@@ -16,21 +16,21 @@ Modules such as `state.py`, `record.py` and `vault.py` describe what is stored o
 hosts. This package does not re-export the classes of those modules.
 """
 
-from mesosctl.model.cluster import MOVING, Cluster, DeclaredCluster
-from mesosctl.model.disks import Disk, DiskType
-from mesosctl.model.docker import DockerSettings, RegistryLogin
-from mesosctl.model.hardening import Hardening
-from mesosctl.model.host import LISTED_ROLES, Host, Role
-from mesosctl.model.marathon import MarathonSettings
-from mesosctl.model.mesos import Authentication, Mesos, MesosAgent, MesosMaster, SharedLogin, Tls
-from mesosctl.model.names import Names
-from mesosctl.model.proxy import NoProxy, Proxy, ProxyTools
-from mesosctl.model.ssh import NODE_KEY, SCRIPTS_SSH_CONFIG, Keys, Ssh
-from mesosctl.model.system import FirewallMode, Java, Limits, SelinuxMode, Time
-from mesosctl.model.task_limits import TaskLimits
-from mesosctl.model.zookeeper import Autopurge, Credentials, TlsPhase, Zookeeper
-from mesosctl.settings.fields import EMPTY_MAPPING
-from mesosctl.settings.values import ProxyUrl, Secret
+lazy from mesosctl.model.cluster import MOVING, Cluster, DeclaredCluster
+lazy from mesosctl.model.disks import Disk, DiskType
+lazy from mesosctl.model.docker import DockerSettings, RegistryLogin
+lazy from mesosctl.model.hardening import Hardening
+lazy from mesosctl.model.host import LISTED_ROLES, Host, Role
+lazy from mesosctl.model.marathon import MarathonSettings
+lazy from mesosctl.model.mesos import Authentication, Mesos, MesosAgent, MesosMaster, SharedLogin, Tls
+lazy from mesosctl.model.names import Names
+lazy from mesosctl.model.proxy import NoProxy, Proxy, ProxyTools
+lazy from mesosctl.model.ssh import NODE_KEY, SCRIPTS_SSH_CONFIG, Keys, Ssh
+lazy from mesosctl.model.system import FirewallMode, Java, Limits, SelinuxMode, Time
+lazy from mesosctl.model.task_limits import TaskLimits
+lazy from mesosctl.model.zookeeper import Autopurge, Credentials, TlsPhase, Zookeeper
+lazy from mesosctl.settings.fields import EMPTY_MAPPING
+lazy from mesosctl.settings.values import ProxyUrl, Secret
 
 __all__ = [
     "EMPTY_MAPPING",

@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple, TypeGuard
 
-from mesosctl.apps.definitions.field_types import FieldPath, find_field_types, is_definition
-from mesosctl.apps.definitions.quoting import can_show, format_entry, quote
 from mesosctl.apps.definitions.report import Doubt, FileReport
 from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
 from mesosctl.settings.yaml_parser import is_merge_key
+lazy from mesosctl.apps.definitions.field_types import FieldPath, find_field_types, is_definition
+lazy from mesosctl.apps.definitions.quoting import can_show, format_entry, quote
 lazy from mesosctl.shared.marathon_model.admission import COMMENT_PREFIXES
 
 _COLON = re.compile(r"\s*:")

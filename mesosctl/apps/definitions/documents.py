@@ -15,8 +15,6 @@ from typing import Any, NamedTuple
 import yaml
 
 from mesosctl.apps.definitions import ambiguities
-from mesosctl.apps.definitions.field_types import FieldPath, may_be_meant_as_field
-from mesosctl.apps.definitions.json_tree import explain_json_error, parse_json
 from mesosctl.apps.definitions.report import Doubt, FileReport
 from mesosctl.apps.definitions.variables import (
     NO_VARIABLES,
@@ -29,6 +27,8 @@ from mesosctl.apps.definitions.variables import (
 from mesosctl.apps.definitions.yaml_tree import TAG_PREFIX, parse_yaml_documents
 from mesosctl.errors import UsageError
 from mesosctl.settings.nodes import Mapping, Node, Scalar, Sequence
+lazy from mesosctl.apps.definitions.field_types import FieldPath, may_be_meant_as_field
+lazy from mesosctl.apps.definitions.json_tree import explain_json_error, parse_json
 
 STRING_ONLY_FIELDS = frozenset(("env", "environment", "labels", "args", "argv", "constraints", "parameters"))
 """The fields that contain only strings, at any depth."""

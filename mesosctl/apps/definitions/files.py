@@ -18,7 +18,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
-from mesosctl.apps.definitions.file_text import parse_file_content
 from mesosctl.apps.definitions.folders import list_files
 from mesosctl.apps.definitions.foreign import refuse_foreign
 from mesosctl.apps.definitions.limits import check_size
@@ -28,7 +27,8 @@ from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.errors import UsageError
 from mesosctl.settings.nodes import Node
-from mesosctl.settings.yaml_parser import MAX_SIZE
+lazy from mesosctl.apps.definitions.file_text import parse_file_content
+lazy from mesosctl.settings.yaml_parser import MAX_SIZE
 lazy from mesosctl.shared.marathon_model import make_absolute
 
 Json = dict[str, Any]

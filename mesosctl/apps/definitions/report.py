@@ -5,9 +5,9 @@ from functools import cached_property
 from typing import Literal, NamedTuple
 
 from mesosctl.errors import UsageError
-from mesosctl.inventory.source import LINE_BREAK
 from mesosctl.settings.nodes import Mark
 from mesosctl.support.text import printable
+lazy from mesosctl.inventory.source import LINE_BREAK
 
 _MAX_ERRORS = 10
 _MAX_WARNINGS = 50

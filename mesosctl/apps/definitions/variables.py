@@ -9,8 +9,8 @@ import math
 import re
 from collections.abc import Iterable, Mapping
 
-from mesosctl.apps.definitions.field_types import FieldPath, find_field_types
 from mesosctl.errors import UsageError
+lazy from mesosctl.apps.definitions.field_types import FieldPath, find_field_types
 lazy from mesosctl.apps.definitions.report import Doubt, FileReport
 lazy from mesosctl.settings.nodes import Scalar
 lazy from mesosctl.shared.url_credentials import HIDDEN

@@ -9,19 +9,19 @@ from dataclasses import replace
 from itertools import chain
 from math import inf
 
-from mesosctl.apps.inspection.frameworks import (
+from mesosctl.clients.state import AppState
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import list_some
+lazy from mesosctl.apps.inspection.frameworks import (
     choose_reference,
     describe_amounts,
     describe_use,
     sum_amounts,
     sum_offers,
 )
-from mesosctl.clients import requirements
-from mesosctl.clients.master import Agent, Framework, HeldOffer, Master, RoleLimit, includes_any
-from mesosctl.clients.placement import Room, list_placed_agents, predict_fits
-from mesosctl.clients.state import AppState
-from mesosctl.support.frozen import frozen
-from mesosctl.support.text import list_some
+lazy from mesosctl.clients import requirements
+lazy from mesosctl.clients.master import Agent, Framework, HeldOffer, Master, RoleLimit, includes_any
+lazy from mesosctl.clients.placement import Room, list_placed_agents, predict_fits
 
 SHORTAGE_REASONS = ("no-offers", "resources", "ports")
 """The reasons in Marathon's diagnosis for which another framework or a limit can be to blame."""

@@ -6,7 +6,6 @@ with `force`. Commands such as `mesosctl app destroy` use this module to plan su
 
 from collections.abc import Collection, Iterable
 
-from mesosctl.apps.inspection.waiting import fetch_app_states
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import LOCKED_FIX, Locked
@@ -16,6 +15,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import list_some
+lazy from mesosctl.apps.inspection.waiting import fetch_app_states
 
 
 @frozen(kw_only=True)

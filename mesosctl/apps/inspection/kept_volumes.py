@@ -17,11 +17,11 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.shared.marathon_model import App, ModelError, Pod, RunSpec, app_json, parse_app, parse_pod, pod_json
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES, sizes_before
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes, shown_names, with_kept_volumes
 from mesosctl.shared.marathon_model.volume_names import with_volume_names_of
+lazy from mesosctl.clients.residents import Residents, ResidentsUnsupported
 
 
 def add_kept_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> Spec:

@@ -5,7 +5,6 @@ each poll, so that the caller can show the progress. It raises `DeploymentError`
 """
 
 import math
-import posixpath
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -15,7 +14,7 @@ from mesosctl.apps.inspection.download_watch import DownloadWatch
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import APP_STATE_PARTS, Deployment, MarathonClient
-from mesosctl.clients.specs import fetch_pods
+from mesosctl.clients.specs import fetch_apps, fetch_pods
 from mesosctl.clients.state import AppState, TaskFailure, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState, ReleaseStatus, WaitsFor
@@ -157,9 +156,8 @@ def fetch_app_states(
     if not ids:
         return {}
 
-    # One request fetches all the apps, by the common prefix of their ids. An id that this request does not find may
-    # belong to a pod.
-    apps = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*APP_STATE_PARTS, "readiness"))
+    # An id that belongs to no app may belong to a pod.
+    apps = fetch_apps(marathon, ids, embed=(*APP_STATE_PARTS, "readiness"))
     pods = fetch_pods(marathon, set(ids) - {app.id for app in apps})
     # The deployments are needed only for the state of pods.
     if pods and deployments is None:

@@ -17,7 +17,6 @@ from mesosctl.apps.inspection.diff import list_differences
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
 from mesosctl.apps.operations.admission import require_versions
 from mesosctl.apps.operations.base import MarathonOperation
-from mesosctl.apps.operations.bulk_removal import try_to_destroy_together
 from mesosctl.apps.operations.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.apps.operations.job_groups import GroupJobs, destroy_group_jobs, find_group_jobs
 from mesosctl.apps.operations.jobs import ApplyJobs, JobsPlan
@@ -32,6 +31,7 @@ from mesosctl.clients.probe_app import is_probe_app
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import make_absolute
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.apps.operations.bulk_removal import try_to_destroy_together
 
 
 @frozen(kw_only=True)
@@ -219,8 +219,8 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
     kind = change.kind
     if kind is ChangeKind.UPDATE:
         with_old_count = specs.with_instances(change.after, specs.instances_of(before))
-        other_differences = list_differences(with_old_count, change.before, replaces_definition=True)
-        if not other_differences:
+        has_other_count = with_old_count != change.after
+        if has_other_count and not list_differences(with_old_count, change.before, replaces_definition=True):
             kind = ChangeKind.SCALE
     elif specs.is_suspended_by_rollback(before):
         # A rollback has scaled the app to zero, and has marked the app with a label. The comparison found no

@@ -11,11 +11,11 @@ from mesosctl.apps.inspection.causes.cause import Cause
 from mesosctl.apps.inspection.logs import LogExcerpt
 from mesosctl.apps.inspection.waiting import Snapshot
 from mesosctl.apps.inspection.waits import Wait
-from mesosctl.apps.operations.jobs import JobApplied, JobRemoval
 from mesosctl.apps.operations.secret_undo import SecretRollback
 from mesosctl.clients.state import AppState
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.apps.operations.jobs import JobApplied, JobRemoval
 
 
 class RollbackResult(StrEnum):
@@ -160,7 +160,7 @@ class Advice:
     text: str
 
 
-AppEvent = (
+type AppEvent = (
     DeploymentSent
     | LeftRunning
     | WatchBegan

@@ -5,16 +5,12 @@ from dataclasses import dataclass
 
 from mesosctl.apps.inspection import deployments
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.details import list_version_names
-from mesosctl.apps.inspection.history import VersionHistory
-from mesosctl.apps.inspection.judgement import ReleaseFailed
 from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.apps.inspection.waiting import DeploymentReplaced, fetch_app_states
 from mesosctl.apps.operations.admission import make_refusal_error
 from mesosctl.apps.operations.base import MarathonOperation
 from mesosctl.apps.operations.events import Advice, AppEvent, AppsOutcome, DeploymentSent, EmitAppEvent, Reached
 from mesosctl.apps.operations.plans import AppsPlan, ChangeKind, SpecChange
-from mesosctl.apps.operations.release_rollback import follow_rollback
 from mesosctl.apps.operations.tracking import DeploymentTracker, WaitOptions
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
@@ -23,8 +19,12 @@ from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
-from mesosctl.shared.marathon_model.single_instance import describe_second_copy
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.apps.inspection.details import list_version_names
+lazy from mesosctl.apps.inspection.history import VersionHistory
+lazy from mesosctl.apps.inspection.judgement import ReleaseFailed
+lazy from mesosctl.apps.operations.release_rollback import follow_rollback
+lazy from mesosctl.shared.marathon_model.single_instance import describe_second_copy
 
 
 @frozen(kw_only=True)

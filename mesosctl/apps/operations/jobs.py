@@ -12,18 +12,18 @@ from typing import Any, Literal
 
 import msgspec
 
-from mesosctl.apps.definitions.files import Definition, Json, file_warnings
 from mesosctl.apps.definitions.places import resolve_pointer
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.diff import make_masked_diff
 from mesosctl.apps.operations import admission
 from mesosctl.apps.operations.base import MarathonOperation, MarathonPlan
-from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import RefusedError
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus
 from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
+lazy from mesosctl.apps.definitions.files import Definition, Json, file_warnings
+lazy from mesosctl.apps.inspection.diff import make_masked_diff
+lazy from mesosctl.clients.jobs import JobClient
 
 
 @frozen(kw_only=True)

@@ -4,14 +4,13 @@ A plan lists a `SpecChange` for each app or pod. The plan also carries a `Verdic
 dry run of the change.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import field, replace
 from enum import StrEnum
+from functools import partial
 
-from mesosctl.apps.definitions.files import Definition
 from mesosctl.apps.inspection import deployments
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.diff import diff_update, list_differences
 from mesosctl.apps.operations import admission
 from mesosctl.apps.operations.base import MarathonPlan
 from mesosctl.clients import specs
@@ -20,6 +19,8 @@ from mesosctl.clients.errors import Locked
 from mesosctl.clients.trash import Holdings
 from mesosctl.shared.marathon_model.answers.verdict import Change, Finding, Verdict
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.apps.definitions.files import Definition
+lazy from mesosctl.apps.inspection.diff import diff_update, list_differences
 
 
 class ChangeKind(StrEnum):
@@ -46,8 +47,8 @@ class SpecChange:
     """The definition that is sent to Marathon."""
     fields: tuple[str, ...] = ()
     """The names of the fields that differ."""
-    diff: tuple[str, ...] = ()
-    """The differences as a unified diff, without secrets."""
+    make_diff: Callable[[], Sequence[str]] = field(default=tuple, compare=False, repr=False)
+    """Returns the differences as a unified diff, without secrets. That takes time, and most commands show none."""
     wants_zero_instances: bool = False
     """Whether the user's definition explicitly sets the number of instances to 0."""
     based_on: str = ""
@@ -84,7 +85,7 @@ def compare_specs(
         before=before,
         after=after,
         fields=fields,
-        diff=tuple(diff_update(before, after, replaces_definition=replaces_definition)) if fields else (),
+        make_diff=partial(diff_update, before, after, replaces_definition=replaces_definition),
         based_on=before.get("version", ""),
     )
 

@@ -11,12 +11,12 @@ with the new value.
 from collections.abc import Collection
 from enum import StrEnum
 
-from mesosctl.apps.inspection.secrets import fetch_visible_secrets
 from mesosctl.clients.errors import Exists, NotFound
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.secrets import SecretClient
 from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.apps.inspection.secrets import fetch_visible_secrets
+lazy from mesosctl.clients.secrets import SecretClient
 
 
 class SecretFate(StrEnum):

@@ -47,7 +47,7 @@ class SetSecret(MarathonOperation[SetSecretPlan, Never, StoredSecret]):
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> SetSecretPlan:
-        replaced = SecretClient(connection.marathon).secrets().get(self.name)
+        replaced = SecretClient(connection.marathon).find(self.name)
         if replaced and replaced.problem and not self.force:
             raise RefusedError(replaced.problem, fix="to discard its value and replace it, add --force")
         return SetSecretPlan(replaced=replaced)
@@ -111,7 +111,7 @@ class RemoveSecret(MarathonOperation[SecretRemovalPlan, Never, SecretStatus]):
 
 def _fetch_secret(connection: ClusterConnection, name: str) -> SecretStatus:
     """Return the status of a secret. Raises NotFound if it does not exist, or if this user may not use it."""
-    secret = SecretClient(connection.marathon).secrets().get(name)
+    secret = SecretClient(connection.marathon).find(name)
     if secret is None:
         fix = f"see: {connection.format_command('list', 'secret')}"
         raise NotFound(f"there is no secret {name} that this user may use", fix=fix)

@@ -13,12 +13,10 @@ from mesosctl.apps.inspection.access import fetch_app_access
 from mesosctl.apps.inspection.causes.cause import Cause
 from mesosctl.apps.inspection.causes.finder import CauseFinder
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.judgement import FailureDetector, ReleaseFailed
 from mesosctl.apps.inspection.logs import LogExcerpt
 from mesosctl.apps.inspection.required_ports import NewInstancePorts, RequiredPorts
 from mesosctl.apps.inspection.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, watch_deployments
 from mesosctl.apps.inspection.waits import Wait, describe_waits
-from mesosctl.apps.operations.earlier_builds import require_restored_build
 from mesosctl.apps.operations.events import (
     Advice,
     AppReport,
@@ -44,7 +42,9 @@ from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.support.default_timeout import DefaultTimeout
 from mesosctl.support.frozen import frozen
 from mesosctl.support.snippets import format_snippet
-from mesosctl.tasks.firewall.task_port_policy import describe_public_endpoints
+lazy from mesosctl.apps.inspection.judgement import FailureDetector, ReleaseFailed
+lazy from mesosctl.apps.operations.earlier_builds import require_restored_build
+lazy from mesosctl.tasks.firewall.task_port_policy import describe_public_endpoints
 
 
 @frozen(kw_only=True)
@@ -390,12 +390,13 @@ class DeploymentTracker:
 
     def report(self, ids: Sequence[str], target_state: Reached) -> None:
         """Emit a report on each of these apps, with its state and how to reach it, and keep it for `conclude`."""
+        cluster = self.connection.cluster
         for id in ids:
             report = AppReport(id=id, reached=target_state)
             if app := self.last.apps.get(id):
                 if target_state is Reached.ROLLED_BACK:
                     require_restored_build(self.connection.marathon, app.spec)
-                access = fetch_app_access(self.connection.marathon, self.connection.cluster, id)
+                access = fetch_app_access(self.connection.marathon, cluster, id)
                 # The failed requests of the last minute may be those that this release has just fixed.
                 warnings = [warning for warning in access.warnings if warning.code != WarningCode.REQUESTS_FAILING]
                 port_mistake = self._causes.examine_deployed_app(app) if self.ports.has_closed_port(id) else None
@@ -404,7 +405,7 @@ class DeploymentTracker:
                     reached=target_state,
                     state=app,
                     addresses=self._list_addresses(app),
-                    address_note=describe_public_endpoints(self.connection.cluster, self._list_addresses(app)),
+                    address_note=describe_public_endpoints(cluster, self._list_addresses(app)) if cluster else "",
                     access=replace(access, warnings=(*warnings, *self._list_data_risk_warnings(id))),
                     doubts=(*self._describe_doubts(app, port_mistake), *access.no_response_warnings),
                     port_mistake=port_mistake,

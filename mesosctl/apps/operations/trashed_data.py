@@ -23,15 +23,15 @@ from mesosctl.apps.operations.plans import ChangeKind, SpecChange
 from mesosctl.clients import specs
 from mesosctl.clients.errors import Forbidden
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.placement import allowed_hostnames
-from mesosctl.clients.residents import Residents, ResidentTimeout
 from mesosctl.clients.trash import StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Role
 from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model.answers.verdict import Finding
-from mesosctl.tasks.common import agent_hostname
 from mesosctl.transport.http import server_time
+lazy from mesosctl.clients.placement import allowed_hostnames
+lazy from mesosctl.clients.residents import Residents, ResidentTimeout
+lazy from mesosctl.tasks.common import agent_hostname
 
 WAITING_DATA = "waiting-data"
 """The code of the findings that this module reports. A finding stops the command unless its code is given to

@@ -21,9 +21,9 @@ from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView, GroupJobsReport
 from mesosctl.cli.output.verdict import accept_mistake_option, build_findings_document
 from mesosctl.cli.perform import perform_on_marathon
-from mesosctl.cli.questions import is_attended
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
+lazy from mesosctl.cli.questions import is_attended
 
 
 @click.command(cls=CommandWithFiles, short_help="Create or update apps from files, and roll back on failure.")
@@ -167,7 +167,7 @@ class ApplyView(AppsView[ApplyPlan]):
             case _:
                 echo(f"{subject} updated: {', '.join(change.fields)}", escape=True)
                 # The first two lines of the diff are its header.
-                show_diff(change.diff[2:] if dry_run else ())
+                show_diff(change.make_diff()[2:] if dry_run else ())
 
         if change.resumes:
             echo(f"  it was stopped when its first release failed, and {will(dry_run)} be started again", escape=True)

@@ -6,7 +6,6 @@ from mesosctl.apps.definitions.variables import Variables
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.operations.instances import AwaitApps, KillInstance, KillPlan
 from mesosctl.apps.operations.plans import AppsPlan, ChangeKind, SpecChange
-from mesosctl.apps.operations.restart import RestartApps
 from mesosctl.apps.operations.tracking import WaitOptions
 from mesosctl.apps.operations.update import ScaleApp, UpdateApp, UpdatePlan
 from mesosctl.cli.app.options import (
@@ -27,6 +26,7 @@ from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.support.text import plural
+lazy from mesosctl.apps.operations.restart import RestartApps
 
 
 @click.command()
@@ -223,7 +223,7 @@ class UpdateView(AppsView[UpdatePlan]):
         if change.kind is ChangeKind.NONE:
             echo(f"{change.id} is unchanged", escape=True)
         elif dry_run:
-            show_diff(change.diff)
+            show_diff(change.make_diff())
         else:
             echo(f"{change.id} will be updated: {', '.join(change.fields)}", escape=True)
         return True

@@ -89,7 +89,7 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
             escape=True,
         )
         # Skip the two lines of the diff's header. A real run shows only the changed lines, without their context.
-        show_diff(line for line in change.diff[2:] if dry_run or line[0] in "+-")
+        show_diff(line for line in change.make_diff()[2:] if dry_run or line[0] in "+-")
         if not change.fields:
             echo("  it will run the image that its tag had then")
 

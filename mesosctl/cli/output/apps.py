@@ -30,11 +30,15 @@ from mesosctl.apps.operations.events import (
 from mesosctl.apps.operations.plans import AppsPlan, DestructionLosses, SpecChange
 from mesosctl.cli.output.app_access import format_access, format_access_warnings
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
-from mesosctl.cli.output.tasks_and_volumes import build_holdings_document, format_killed_tasks, format_released_volumes
 from mesosctl.cli.output.times import format_age
 from mesosctl.cli.output.verdict import build_verdict_document, show_consequences, show_warnings
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
+lazy from mesosctl.cli.output.tasks_and_volumes import (
+    build_holdings_document,
+    format_killed_tasks,
+    format_released_volumes,
+)
 
 
 class AppsView[AnyPlan: AppsPlan](MarathonView[AnyPlan, AppEvent, AppsOutcome]):

@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from mesosctl.apps.operations.job_groups import GroupJobs
 from mesosctl.apps.operations.jobs import JobApplied, JobChange, JobRemoval, JobRemovalPlan, JobsPlan
 from mesosctl.cli.output.diffs import show_diff
-from mesosctl.cli.output.job_runs import format_local_time
 from mesosctl.cli.output.verdict import build_verdict_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
 from mesosctl.support.text import plural
+lazy from mesosctl.cli.output.job_runs import format_local_time
 
 _PLANNED_WORDS = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
 """The words for each kind of change in a dry run."""

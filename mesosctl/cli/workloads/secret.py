@@ -6,7 +6,6 @@ import sys
 
 import click
 
-from mesosctl.apps.definitions.secret_values import read_value, validate_secret_name
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.secrets import list_secrets
 from mesosctl.apps.operations.secrets import RemoveSecret, RollBackSecret, SetSecret
@@ -15,10 +14,11 @@ from mesosctl.cli.common import dry_run_option, ignored_yes_option, quiet_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import conclude, with_output_document
 from mesosctl.cli.output import secrets as views
-from mesosctl.cli.perform import perform_on_marathon
-from mesosctl.cli.questions import ask_secret
 from mesosctl.cli.screen import echo
 from mesosctl.errors import ExitCode, UsageError
+lazy from mesosctl.apps.definitions.secret_values import read_value, validate_secret_name
+lazy from mesosctl.cli.perform import perform_on_marathon
+lazy from mesosctl.cli.questions import ask_secret
 
 
 @click.group(cls=GroupWithAliases, short_help="Store passwords and other secrets for apps.")

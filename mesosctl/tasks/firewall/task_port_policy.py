@@ -117,9 +117,9 @@ def describe_admitted(cluster: DeclaredCluster) -> str:
     return "the cluster's hosts and private networks"
 
 
-def describe_public_endpoints(cluster: DeclaredCluster | None, endpoints: Iterable[str]) -> str:
+def describe_public_endpoints(cluster: DeclaredCluster, endpoints: Iterable[str]) -> str:
     """Return who can connect to the tasks at these `HOST:PORT`, if any is a private port at a public address, or ""."""
-    if not (cluster and cluster.task_ports.private):
+    if not cluster.task_ports.private:
         return ""
     example = next((endpoint for endpoint in endpoints if _is_private_port_in_public(cluster, endpoint)), "")
     if not example:

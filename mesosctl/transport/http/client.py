@@ -21,11 +21,11 @@ from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.shared import client_tls
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import server_time
+lazy from mesosctl.shared import client_tls
 
 _FIREWALL_HINT = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
 

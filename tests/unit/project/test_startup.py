@@ -1,5 +1,6 @@
-"""`mesosctl validate` and `app list` start quickly. Nearly all of their time is imports, so heavy ones are banned."""
+"""Completion, `validate` and the `app` commands start quickly. Their time is imports, so heavy ones are banned."""
 
+import os
 import socket
 import subprocess
 import sys
@@ -8,11 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.cli import COMMANDS
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.security import vault
-from tests.bench.startup import inventory
+from tests.helpers.sites.open_inventory import format_open_inventory
 
+CHECKOUT = Path(__file__).parents[3]
 HEAVY_LIBRARIES = {"aiohttp", "asyncio", "concurrent", "cryptography", "fabric", "google.protobuf", "jinja2", "kazoo"}
 HEAVY_LIBRARIES |= {"paramiko", "pytest", "subprocess", "yaml"}
 HEAVY_PACKAGES = {f"mesosctl.{name}" for name in ("engine", "operations", "resources", "runtime", "tasks.components")}
@@ -33,17 +36,35 @@ finally:
 
 def test_validate_imports_nothing_heavy_but_yaml(tmp_path: Path) -> None:
     file = tmp_path / "inventory.yaml"
-    file.write_text(inventory(5))
+    file.write_text("name: five\nmasters: [10.0.0.1-3]\nagents: [10.0.0.4-5]\n" + format_open_inventory({}))
     command = [sys.executable, "-c", PROGRAM, "validate", str(file)]
     done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60)
     imported = set(done.stdout.splitlines()[-1].split())
     assert imported & (HEAVY | {"rich", "ssl"}) == {"yaml"}
 
 
-def imported_by_app_list(*arguments: str) -> set[str]:
-    """The modules that `app list` has loaded when it finds that nothing listens."""
-    command = [sys.executable, "-c", PROGRAM, "app", "list", *arguments]
-    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+def test_completing_a_name_imports_no_command() -> None:
+    variables = {"_MESOSCTL_COMPLETE": "zsh_complete", "COMP_WORDS": "mesosctl ", "COMP_CWORD": "1"}
+    command = [sys.executable, "-c", PROGRAM]
+    done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, check=True, timeout=60)
+    *completions, imported = done.stdout.splitlines()
+    assert {*COMMANDS, COMMANDS["app"][1]} <= set(completions)
+    assert {name for name in imported.split() if name.startswith("mesosctl.")} == {"mesosctl.cli", "mesosctl.errors"}
+
+
+@pytest.mark.parametrize(
+    ("line", "allowed"), [("scale web 2", set()), ("restart web", set()), ("apply examples/nginx.json", {"yaml"})]
+)
+def test_a_change_of_an_app_imports_nothing_for_hosts(line: str, allowed: set[str], closed_port: int) -> None:
+    imported = imported_by_app(*line.split(), "--marathon", f"http://127.0.0.1:{closed_port}")
+    assert imported & HEAVY == {"mesosctl.apps.operations", *allowed}
+    assert not imported & {"mesosctl.model.cluster", "mesosctl.tasks", "mesosctl.facts", "rich"}
+
+
+def imported_by_app(*arguments: str) -> set[str]:
+    """The modules that an `app` command has loaded when it finds that nothing listens."""
+    command = [sys.executable, "-c", PROGRAM, "app", *arguments]
+    done = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, check=False, timeout=60)
     assert "nothing is listening on this port" in done.stderr
     return set(done.stdout.split())
 
@@ -56,7 +77,7 @@ def closed_port() -> Iterator[int]:
 
 
 def test_app_list_imports_nothing_heavy(closed_port: int) -> None:
-    imported = imported_by_app_list("--marathon", f"http://127.0.0.1:{closed_port}")
+    imported = imported_by_app("list", "--marathon", f"http://127.0.0.1:{closed_port}")
     assert not imported & HEAVY
     assert "mesosctl.model" not in imported
 
@@ -65,7 +86,7 @@ def test_app_list_adds_only_yaml_to_read_an_inventory(tmp_path: Path, closed_por
     file = tmp_path / "inventory.yaml"
     host = "{address: 127.0.0.1, roles: [zookeeper, master, marathon, agent], zookeeper_id: 1}"
     file.write_text(f"name: one\nsecure: false\nhosts: {{h1: {host}}}\nmarathon: {{port: {closed_port}}}\n")
-    imported = imported_by_app_list("-i", str(file))
+    imported = imported_by_app("list", "-i", str(file))
     assert imported & HEAVY == {"yaml"}
 
 
@@ -80,5 +101,5 @@ def test_app_list_of_a_secured_cluster_loads_no_library_for_certificates(
         + f"marathon: {{port: {closed_port}}}\n"
     )
     vault.store_vault(load_inventory(file))
-    imported = imported_by_app_list("-i", str(file))
+    imported = imported_by_app("list", "-i", str(file))
     assert imported & HEAVY == {"yaml"}

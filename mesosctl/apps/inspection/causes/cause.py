@@ -6,10 +6,10 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import field
 
-from mesosctl.apps.inspection.diff import mask_secrets
 from mesosctl.clients.answers import Spec
 from mesosctl.support.frozen import frozen
 from mesosctl.support.snippets import format_snippet, format_yaml_lines
+lazy from mesosctl.apps.inspection.diff import mask_secrets
 
 _LOCAL_HOSTS = ("localhost", "127.0.0.1", "::1")
 _SECRET_WORDS = re.compile(r"passw|secret|token|api.?key", re.IGNORECASE)

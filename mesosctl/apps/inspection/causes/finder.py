@@ -5,15 +5,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from mesosctl.apps.definitions.job_from_app import format_as_job
 from mesosctl.apps.inspection.causes.cause import Cause, get_quotable_command
-from mesosctl.apps.inspection.causes.default_cpus import explain_cpu_shortage
-from mesosctl.apps.inspection.causes.fetching import explain_unexecutable_file, explain_unfetchable_path
-from mesosctl.apps.inspection.causes.health_path import explain_health_error
-from mesosctl.apps.inspection.causes.missing_file import explain_missing_file
-from mesosctl.apps.inspection.causes.ports import explain_listeners, explain_port_in_use, guess_port_mistake
-from mesosctl.apps.inspection.causes.variables import explain_unexpanded_variable
-from mesosctl.apps.inspection.causes.volume_path import explain_absolute_volume_path
 from mesosctl.apps.inspection.logs import LogExcerpt
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import MarathonClient
@@ -21,6 +13,14 @@ from mesosctl.clients.specs import fetch_version, is_pod
 from mesosctl.clients.state import AppState, Instance, TaskFailure
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
+lazy from mesosctl.apps.definitions.job_from_app import format_as_job
+lazy from mesosctl.apps.inspection.causes.default_cpus import explain_cpu_shortage
+lazy from mesosctl.apps.inspection.causes.fetching import explain_unexecutable_file, explain_unfetchable_path
+lazy from mesosctl.apps.inspection.causes.health_path import explain_health_error
+lazy from mesosctl.apps.inspection.causes.missing_file import explain_missing_file
+lazy from mesosctl.apps.inspection.causes.ports import explain_listeners, explain_port_in_use, guess_port_mistake
+lazy from mesosctl.apps.inspection.causes.variables import explain_unexpanded_variable
+lazy from mesosctl.apps.inspection.causes.volume_path import explain_absolute_volume_path
 
 LOOKUP_SECONDS = 4.0
 """How long an instance runs before its listeners are looked up, and the time between two lookups.
