@@ -21,6 +21,7 @@ from typing import Any, Generic, NoReturn, TypeVar
 import msgspec
 
 from mesosctl.runtime.flags.base import FlagError, Flags, format_usage, load
+from mesosctl.runtime.memory import return_large_blocks
 from mesosctl.shared.url_credentials import without_url_credentials
 
 F = TypeVar("F", bound=Flags)
@@ -78,6 +79,7 @@ def main(daemon: Daemon[F]) -> None:
         return
 
     _name_process(daemon.name)
+    return_large_blocks()
     try:
         flags, warnings = load(daemon.flags, arguments, os.environ)
     except FlagError as error:

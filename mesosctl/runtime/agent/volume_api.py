@@ -35,6 +35,7 @@ from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import view_route
+from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
@@ -339,7 +340,7 @@ def _get_creator(volume: Resource) -> str | None:
 
 async def _read_call(request: web.Request, body_type: type[T]) -> T:
     try:
-        return msgspec.json.decode(await request.read(), type=body_type)
+        return await read_body(request, lambda body: msgspec.json.decode(body, type=body_type))
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         raise Refusal(400, f"Failed to parse the request: {error}") from None
 

@@ -1,7 +1,7 @@
 """Creates and starts the aiohttp application of a Mesos master or agent.
 
-`create_application` builds the application from a list of routes. It adds a limit on the size of requests, and Apache
-Mesos' plain-text error messages. `serve` opens the port, with or without TLS.
+`create_application` builds the application from a list of routes. It adds the limits on requests, and Apache Mesos'
+plain-text error messages. `serve` opens the port, with or without TLS.
 """
 
 from __future__ import annotations
@@ -10,39 +10,33 @@ from collections.abc import Iterable
 from functools import partial
 
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Handler, Middleware
+from aiohttp.typedefs import Handler
 
 from mesosctl.runtime.http.answers import text_response
 from mesosctl.runtime.http.connections import Connections
 from mesosctl.runtime.http.port import ListeningPort, MayBePlain
+from mesosctl.runtime.http.request_bodies import create_limited_application, enforce_limits
+from mesosctl.runtime.http.request_limits import CALL_LIMITS
 from mesosctl.runtime.http.routing import TolerantPaths, drop_repeated_headers
 from mesosctl.runtime.libprocess.inbox import FirstLine, Receive
-from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.tls import Tls
 
-MAX_BODY_BYTES = 32 * 2**20
-"""The largest request body.
-
-The largest known request, which reconciles 100,000 tasks, has 15 MB. Streams in the RecordIO format have their own
-limits.
-"""
+_MAX_ERROR_CHARACTERS = 8192
 
 
 def create_application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Application:
     """Create an application that serves each of `routes` both at its path and under `prefix`, such as "/master".
 
     A handler may raise Refusal, which carries an HTTP status, or DecodeError, which means 400. The client gets the
-    error's message as plain text. A body of more than MAX_BODY_BYTES is refused with 413. If Content-Length already
-    shows that the body is too large, the body is not even read.
+    error's message as plain text.
     """
-    limit_body = limit_length(MAX_BODY_BYTES, exempt_content_type=MediaType.RECORDIO)
-    app = web.Application(
-        middlewares=[_keep_last_headers, _convert_errors_to_text, limit_body], client_max_size=MAX_BODY_BYTES
-    )
+    app = create_limited_application(CALL_LIMITS, [_keep_last_headers, _convert_errors_to_text])
     for route in routes:
+        # The limits are not among the middlewares, because they must follow those that the caller appends.
+        handler = partial(_call_within_limits, route.handler)
         for path in (route.path, prefix + route.path):
-            web.RouteDef(route.method, path, route.handler, route.kwargs).register(app.router)
+            web.RouteDef(route.method, path, handler, route.kwargs).register(app.router)
     # As in Mesos, a path with surplus slashes or extra segments still finds its route.
     app.router.register_resource(TolerantPaths(app.router, allow_extra_segments=True))
     return app
@@ -64,19 +58,26 @@ async def serve(
 
     Frameworks that use the drivers of Apache's libmesos connect to the same port, but speak a protocol of their own.
     `receive` is called with their messages.
-
-    A handler is cancelled when its client disconnects, so that streaming handlers notice the disconnection.
     """
     connections = connections or Connections()
-    connections.install(app)
-    runner = web.AppRunner(app, access_log=None, handle_signals=False, handler_cancellation=True, shutdown_timeout=1.0)
-    await runner.setup()
+    runner = await set_up_runner(app, connections)
 
     try:
         await create_site(runner, ip, port, tls, connections, receive, may_be_plain).start()
     except OSError:
         await runner.cleanup()
         raise
+    return runner
+
+
+async def set_up_runner(app: web.Application, connections: Connections) -> web.AppRunner:
+    """Return a runner for `app` that has no port yet.
+
+    A handler is cancelled when its client disconnects, so that streaming handlers notice the disconnection.
+    """
+    connections.install(app)
+    runner = web.AppRunner(app, access_log=None, handle_signals=False, handler_cancellation=True, shutdown_timeout=1.0)
+    await runner.setup()
     return runner
 
 
@@ -100,6 +101,10 @@ def create_site(
     return ListeningPort(runner, protocol, (ip, port), connections, tls.server if tls else None, plain)
 
 
+async def _call_within_limits(handler: Handler, request: web.Request) -> web.StreamResponse:
+    return await enforce_limits(request, handler)
+
+
 @web.middleware
 async def _keep_last_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Of each repeated header, keep only the last, as Mesos does."""
@@ -112,15 +117,19 @@ async def _convert_errors_to_text(request: web.Request, handler: Handler) -> web
     try:
         return await handler(request)
     except Refusal as refusal:
-        return text_response(refusal.status, refusal.text)
+        return text_response(refusal.status, _shorten_error(refusal.text))
     except DecodeError as error:
-        return text_response(400, str(error))
-    except web.HTTPRequestEntityTooLarge:
-        return text_response(413, f"The body is larger than {MAX_BODY_BYTES} bytes, which is this server's limit.")
+        return text_response(400, _shorten_error(str(error)))
     except web.HTTPNotFound:
         return text_response(404, "404 Not Found.")
     except web.HTTPMethodNotAllowed as error:
         return method_not_allowed(request, error.allowed_methods)
+
+
+def _shorten_error(text: str) -> str:
+    """Leave out the middle of a long message. Some of Mesos' messages quote the whole body."""
+    half = _MAX_ERROR_CHARACTERS // 2
+    return text if len(text) <= _MAX_ERROR_CHARACTERS else f"{text[:half]} ... {text[-half:]}"
 
 
 @web.middleware
@@ -129,22 +138,6 @@ async def without_jsonp(request: web.Request, handler: Handler) -> web.StreamRes
     if "jsonp" in request.query:
         raise Refusal(403, "JSONP is disabled on this server (--no-jsonp). Omit jsonp to get JSON.")
     return await handler(request)
-
-
-def limit_length(max_bytes: int, *, exempt_content_type: str | None = None) -> Middleware:
-    """Return a middleware that answers 413 if a request announces a body of more than `max_bytes`.
-
-    The body is not read. Requests of the type `exempt_content_type` may have any length.
-    """
-
-    @web.middleware
-    async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
-        length = request.content_length
-        if length is not None and length > max_bytes and request.content_type != exempt_content_type:
-            raise web.HTTPRequestEntityTooLarge(max_bytes, length)
-        return await handler(request)
-
-    return check
 
 
 def method_not_allowed(request: web.Request, allowed: Iterable[str]) -> web.Response:

@@ -31,7 +31,7 @@ from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.framework.errors import AbortedError, FrameworkError
 from mesosctl.runtime.framework.scheduler import Scheduler
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
-from mesosctl.runtime.http.server import create_site
+from mesosctl.runtime.http.server import create_site, set_up_runner
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from mesosctl.runtime.marathon.api.server import create_application
@@ -250,17 +250,7 @@ async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) ->
     connections = Connections(
         ConnectionLimits.from_flags(flags), needs_login=bool(flags.logins or flags.http_credentials)
     )
-    connections.install(app)
-
-    runner = web.AppRunner(
-        app,
-        access_log=None,
-        handle_signals=False,
-        handler_cancellation=True,
-        shutdown_timeout=1.0,
-        auto_decompress=False,  # compressed bodies are refused
-    )
-    await runner.setup()
+    runner = await set_up_runner(app, connections)
 
     any_address = choose_wildcard_address(flags.hostname or "")
     try:

@@ -30,7 +30,8 @@ from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.audit import amend_audit_entry, log_now
 from mesosctl.runtime.http.authentication import permit_of, principal_of
 from mesosctl.runtime.http.long_messages import prepare_codec
-from mesosctl.runtime.http.request_bodies import read_body, read_message
+from mesosctl.runtime.http.request_bodies import read_body, read_message, read_records
+from mesosctl.runtime.http.request_limits import AGENT_MESSAGE_LIMITS
 from mesosctl.runtime.http.stream import EventStream, RecordStream
 from mesosctl.runtime.master.actions import (
     Abort,
@@ -53,18 +54,12 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import DecodeError, RecordError, Refusal
 from mesosctl.runtime.protocol.negotiation import request_media, response_media
-from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.wire import WireMessage
 
 log = logging.getLogger(__name__)
 
 STREAM_ID_HEADER = "Mesos-Stream-Id"
-MAX_RECORD_BYTES = 128 * 2**20
-"""The size limit for a message from an agent.
-
-The limit is large because a registration lists all the agent's current and past tasks.
-"""
 
 
 class SchedulerStream(Protocol):
@@ -137,7 +132,7 @@ class Server:
         except (Refusal, DecodeError) as problem:
             if STREAM_ID_HEADER not in request.headers:
                 text = problem.text if isinstance(problem, Refusal) else problem
-                log.warning("Refusing a framework at %s: %s", request.remote, text)
+                log.warning("Refusing a framework at %s: %.2000s", request.remote, text)
             raise
 
     async def _handle_scheduler_call(self, request: web.Request) -> web.StreamResponse:
@@ -204,10 +199,13 @@ class Server:
         messages = self._read_agent_messages(request)
         try:
             register = await anext(messages, None)
+        except Refusal as refusal:
+            log.error("Refusing the agent at %s: %s", request.remote, refusal.text)
+            raise
         except agent_protocol.IncompatibleError as error:
             log.error("Refusing the agent at %s: %s", request.remote, error)
             raise Refusal(400, str(error)) from None
-        except (RecordError, msgspec.MsgspecError) as error:
+        except (RecordError, msgspec.MsgspecError, UnicodeDecodeError) as error:
             raise Refusal(400, f"Failed to read a message from an agent: {error}") from None
         if not isinstance(register, agent_protocol.Register):
             raise Refusal(400, "An agent has to register first")
@@ -257,17 +255,15 @@ class Server:
     async def _read_agent_messages(self, request: web.Request) -> AsyncGenerator[agent_protocol.FromAgent, None]:
         """Yield the messages in the body of an agent's request as they arrive.
 
-        Raises IncompatibleError if the first message shows an incompatible agent, RecordError or msgspec.MsgspecError
-        for a malformed message, and OSError or RequestPayloadError if the connection breaks.
+        Raises IncompatibleError if the first message shows an incompatible agent, msgspec.MsgspecError or
+        UnicodeDecodeError for a malformed message, and the errors of `read_records`.
         """
-        records = RecordDecoder(MAX_RECORD_BYTES)
         is_first = True
-        async for chunk in request.content.iter_any():
-            for record in records.feed(chunk):
-                if is_first:
-                    agent_protocol.check_agent_protocol_version(record)
-                    is_first = False
-                yield self._agent_decoder.decode(record)
+        async for record in read_records(request, MediaType.JSON, AGENT_MESSAGE_LIMITS):
+            if is_first:
+                agent_protocol.check_agent_protocol_version(record)
+                is_first = False
+            yield self._agent_decoder.decode(record)
 
     async def _listen(
         self, stream_id: str, stream: RecordStream, messages: AsyncIterable[agent_protocol.FromAgent]
@@ -279,7 +275,7 @@ class Server:
                 self.master.handle_agent_message(stream_id, message)
         except Refusal as refusal:
             log.warning("Closing the connection of an agent: %s", refusal.text)
-        except (RecordError, msgspec.MsgspecError, OSError, web.RequestPayloadError) as error:
+        except (RecordError, msgspec.MsgspecError, UnicodeDecodeError, OSError, web.RequestPayloadError) as error:
             log.warning("Closing the connection of an agent: %s", str(error) or type(error).__name__)
         finally:
             stream.close()

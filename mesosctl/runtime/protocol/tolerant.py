@@ -16,6 +16,8 @@ import json
 import math
 import re
 from collections.abc import Iterator
+from functools import cache
+from itertools import islice
 from typing import Any, NoReturn, TypeVar
 
 from mesosctl.runtime.protocol.errors import DecodeError
@@ -31,6 +33,8 @@ _INTEGER_RANGES = {
 }
 _SURROGATE = re.compile(r"\\u[dD][89a-fA-F]")
 """Matches an escaped UTF-16 surrogate, which is only valid in JSON as half of a pair."""
+_MAX_MISSING_FIELDS = 100
+"""How many missing fields an error lists."""
 _BASE64 = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")
 
 
@@ -56,7 +60,7 @@ def from_value(message: type[M], value: object) -> M:
     if not isinstance(value, dict):
         raise DecodeError("Expecting a JSON object")
     draft = _make_draft(message, value)
-    if missing := list(_find_missing_fields(message, draft, "")):
+    if missing := list(islice(_find_missing_fields(message, draft, ""), _MAX_MISSING_FIELDS)):
         raise DecodeError(f"Missing required fields: {', '.join(missing)}")
     return _build_message(message, draft)
 
@@ -88,7 +92,7 @@ def _make_draft(message_class: type[WireMessage], values: dict[str, Any]) -> dic
 
     Unknown fields are ignored. A nested message becomes a nested draft.
     """
-    fields_by_name = {field.name: field for field in fields(message_class)}
+    fields_by_name = _index_fields(message_class)
     draft: dict[str, Any] = {}
     for name in sorted(values.keys() & fields_by_name.keys()):
         field = fields_by_name[name]
@@ -102,6 +106,12 @@ def _make_draft(message_class: type[WireMessage], values: dict[str, Any]) -> dic
         elif converted:
             draft[name] = converted[0]
     return draft
+
+
+@cache
+def _index_fields(message_class: type[WireMessage]) -> dict[str, Field]:
+    """Return a message's fields by name, in the order of their numbers."""
+    return {field.name: field for field in sorted(fields(message_class), key=lambda field: field.number)}
 
 
 def _convert_map(field: Field, value: Any) -> dict[str, Any]:
@@ -207,8 +217,9 @@ def _unquote(field: Field, value: Any, expected: str) -> Any:
     if not isinstance(value, str):
         return value
     try:
-        parsed = _parse_text(value)
-        if _get_json_type_name(parsed) != expected:
+        # The limits on requests do not look into strings, so a list or an object in a string must not be parsed.
+        parsed = None if value.lstrip().startswith(("[", "{")) else _parse_text(value)
+        if parsed is None or _get_json_type_name(parsed) != expected:
             raise DecodeError("Unexpected JSON type parsed")
     except DecodeError as error:
         raise DecodeError(f"Failed to parse '{value}' as a JSON {expected} for field '{field.name}': {error}") from None
@@ -224,7 +235,7 @@ def _find_missing_fields(message_class: type[WireMessage], draft: dict[str, Any]
         if field.label == "required" and field.name not in draft:
             yield f"{prefix}{field.name}"
 
-    for field in sorted(fields(message_class), key=lambda field: field.number):
+    for field in _index_fields(message_class).values():
         if field.kind != "message" or field.name not in draft:
             continue
         value = draft[field.name]
@@ -241,15 +252,14 @@ def _find_missing_fields(message_class: type[WireMessage], draft: dict[str, Any]
 def _build_message(message_class: type[M], draft: dict[str, Any]) -> M:
     """Create a message object, including its nested messages, from a draft that has all required fields."""
     values: dict[str, Any] = {}
-    for field in fields(message_class):
-        if field.name in draft:
-            value = draft[field.name]
-            if field.label == "map":
-                values[field.name] = {key: _build_value(field, item) for key, item in value.items()}
-            elif field.label == "repeated":
-                values[field.name] = tuple(_build_value(field, item) for item in value)
-            else:
-                values[field.name] = _build_value(field, value)
+    for name, value in draft.items():
+        field = _index_fields(message_class)[name]
+        if field.label == "map":
+            values[name] = {key: _build_value(field, item) for key, item in value.items()}
+        elif field.label == "repeated":
+            values[name] = tuple(_build_value(field, item) for item in value)
+        else:
+            values[name] = _build_value(field, value)
     return message_class(**values)
 
 

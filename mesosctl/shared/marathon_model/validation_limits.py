@@ -108,19 +108,6 @@ def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violatio
     ]
 
 
-def request_excess(body: bytes, limits: ServerLimits) -> list[Violation]:
-    """Return a violation if a request body has too many JSON values.
-
-    Decoding cannot be interrupted, so a huge body would block Marathon's event loop.
-    """
-    # Estimate the number of values without decoding: each follows a comma or an opening bracket.
-    values = body.count(b",") + body.count(b"[") + body.count(b"{")
-    limit = field_table.REQUEST_VALUES
-    if values <= limits.get_value(limit):
-        return []
-    return [Violation("/", f"this request {limits.describe_excess(limit, values)}", code=Code.OVER_LIMIT)]
-
-
 def check_room_for_one_more(limit: InputLimit, count: int, limits: ServerLimits) -> list[Violation]:
     """Return a violation if adding one job or secret to `count` existing ones would exceed the limit."""
     return [_make_total_violation(limit, count + 1, limits)] if count >= limits.get_value(limit) else []

@@ -6,7 +6,7 @@ import aiohttp
 import pytest
 
 from mesosctl.runtime.agent.program import ROUTE_PREFIX
-from mesosctl.runtime.http.server import MAX_BODY_BYTES
+from mesosctl.runtime.http.request_limits import CALL_LIMITS
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.operator import CommonCall
@@ -50,9 +50,9 @@ def test_what_is_refused() -> None:
         status, body = await ask(web, session, Call(type=Call.Type.GET_HEALTH), MediaType.JSON, **recordio)
         assert (status, body) == (406, b"Streaming 'Accept' application/recordio is not supported for GET_HEALTH call")
         headers = {"Content-Type": MediaType.RECORDIO.value, "Message-Content-Type": MediaType.JSON.value}
-        length = MAX_BODY_BYTES + 1
+        length = CALL_LIMITS.size + 1
         async with session.post(f"{web.url}{ROUTE_PREFIX}/api/v1", data=b"%d\n" % length, headers=headers) as answer:
             assert answer.status == 400
-            assert await answer.text() == f"A record of {length} bytes is more than the {MAX_BODY_BYTES} allowed"
+            assert await answer.text() == f"A record of {length} bytes is more than the {CALL_LIMITS.size} allowed"
 
     with_web(check)

@@ -305,7 +305,7 @@ def test_the_manual_lists_the_limits() -> None:
         marathon=table(MARATHON_LIMITS),
         master=table(MASTER_LIMITS),
         body=conventions.MAX_BODY_BYTES // 2**20,
-        call=server.MAX_BODY_BYTES // 2**20,
+        call=server.CALL_LIMITS.size // 2**20,
         secret=MAX_SECRET_BYTES // 1024,
         runs=MAX_ACTIVE_RUNS,
         parts=patterns.MAX_ADDED_PARTS,

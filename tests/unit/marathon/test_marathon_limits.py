@@ -77,7 +77,7 @@ async def test_a_large_body_of_unknown_length_is_refused(api: Api) -> None:
 
     async with api.session.post(f"{api.url}/v2/apps", data=chunks(), headers={"Content-Type": JSON}) as answer:
         assert answer.status == 413
-        assert str(MAX_BODY_BYTES) in (await answer.json())["details"]
+        assert str(MAX_BODY_BYTES) in (await answer.json())["message"]
 
 
 def test_many_apps_are_validated_outside_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,6 +5,7 @@ with Mesos' status, and never an error of ours.
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import json
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
@@ -144,7 +145,7 @@ async def expect(post: Post, status: int, sent: Any, headers: dict[str, str], te
 @EACH_SIDE
 def test_malformed_requests_are_refused(side: str, media: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """These are refused before the type of the call is known, so one type stands for all."""
-    monkeypatch.setattr(server, "MAX_BODY_BYTES", 20_000)
+    monkeypatch.setattr(server, "CALL_LIMITS", dataclasses.replace(server.CALL_LIMITS, size=20_000))
     play, message, _ = SIDES[side]
     whole = body(call("GET_METRICS", METRICS), media, message)
     good = {"Content-Type": media.value, "Accept": media.value}
@@ -247,7 +248,7 @@ def test_a_body_that_is_too_long_is_refused_before_it_comes() -> None:
             "POST /api/v1 HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r\nContent-Length: 1000000000\r\n\r\n"
         )
         writer.write(head.encode())
-        answer = await reader.readuntil(f"larger than {server.MAX_BODY_BYTES} bytes".encode())
+        answer = await reader.readuntil(f"larger than {server.CALL_LIMITS.size} bytes".encode())
         assert answer.startswith(b"HTTP/1.1 413 ")
         writer.close()
 

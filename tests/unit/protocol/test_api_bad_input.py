@@ -4,6 +4,7 @@ Mesos' status when it is not, and never an error of ours.
 
 from __future__ import annotations
 
+import dataclasses
 import json
 from typing import Any
 
@@ -76,7 +77,7 @@ def test_no_call_is_missing() -> None:
 @MEDIA
 @pytest.mark.parametrize("kind", CALLS)
 def test_scheduler_calls(kind: str, media: MediaType, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server, "MAX_BODY_BYTES", 20_000)
+    monkeypatch.setattr(server, "CALL_LIMITS", dataclasses.replace(server.CALL_LIMITS, size=20_000))
     other = PROTOBUF if media is JSON else JSON
 
     async def scenario(running: Running) -> None:
@@ -152,7 +153,7 @@ def test_calls_of_a_framework_that_is_away(media: MediaType) -> None:
 @MEDIA
 @pytest.mark.parametrize("kind", EXECUTOR_CALLS)
 def test_executor_calls(kind: str, media: MediaType, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server, "MAX_BODY_BYTES", 20_000)
+    monkeypatch.setattr(server, "CALL_LIMITS", dataclasses.replace(server.CALL_LIMITS, size=20_000))
     other = PROTOBUF if media is JSON else JSON
 
     async def scenario(web: Web, session: aiohttp.ClientSession) -> None:

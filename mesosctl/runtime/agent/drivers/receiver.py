@@ -23,8 +23,8 @@ from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, Exec
 from mesosctl.runtime.agent.tokens import Tokens, get_agent_process_name
 from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.http.audit import AuditLog
-from mesosctl.runtime.http.driver_messages import read_as
 from mesosctl.runtime.http.long_messages import prepare_codec
+from mesosctl.runtime.http.request_bodies import decode_message
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.libprocess.address import Pid, parse_pid
 from mesosctl.runtime.libprocess.inbox import Incoming
@@ -108,7 +108,7 @@ class ExecutorDrivers:
         try:
             if (received_type := _RECEIVED_TYPES_BY_NAME.get(message.name)) is None:
                 raise Refusal(404, "Unknown message type")
-            await self._handle(message, await read_as(received_type, message.body))
+            await self._handle(message, await decode_message(received_type, message.body))
         except (DecodeError, Refusal) as error:
             text = error.text if isinstance(error, Refusal) else error
             log.warning("Ignoring %s from %s: %s", message.name, message.sender, text)

@@ -23,14 +23,12 @@ from mesosctl.runtime.http.operator_calls import (
     respond_to_call,
 )
 from mesosctl.runtime.http.pieces import SharedResponses
-from mesosctl.runtime.http.request_bodies import read_message
-from mesosctl.runtime.http.server import MAX_BODY_BYTES
+from mesosctl.runtime.http.request_bodies import decode_message, read_message, read_records
 from mesosctl.runtime.protocol import agent
 from mesosctl.runtime.protocol.agent import Call
-from mesosctl.runtime.protocol.codec import MediaType, decode
+from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import RecordError, Refusal
 from mesosctl.runtime.protocol.negotiation import AgentMedia, agent_media
-from mesosctl.runtime.protocol.recordio import RecordDecoder
 
 HANDLERS: Mapping[Call.Type, CallHandler] = {
     **make_common_handlers(agent),
@@ -110,10 +108,8 @@ async def _read_calls(request: web.Request, media: AgentMedia) -> AsyncIterator[
     if media.message_content is None:
         yield await read_message(request, Call, media.content)
         return
-    records = RecordDecoder(MAX_BODY_BYTES)
     try:
-        async for chunk in request.content.iter_any():
-            for record in records.feed(chunk):
-                yield decode(Call, record, media.message_content)
+        async for record in read_records(request, media.message_content):
+            yield await decode_message(Call, record, media.message_content)
     except RecordError as error:
         raise Refusal(400, str(error)) from None

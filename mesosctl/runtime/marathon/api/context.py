@@ -37,7 +37,6 @@ from mesosctl.runtime.marathon.leader import MarathonLeadership
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.marathon.task_users import TaskUsers
-from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model import (
     Setup,
     ValidationError,
@@ -46,10 +45,8 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model.answers.release import MAX_STABLE_SECONDS, PATIENCE, StartupCheck
 from mesosctl.shared.marathon_model.field_table import Kind
-from mesosctl.shared.marathon_model.validation_limits import request_excess
 
 T = TypeVar("T")
-LIMITS_KEY = web.AppKey("limits", ServerLimits)
 DEPLOYMENT_HEADER = "Marathon-Deployment-Id"
 _LARGE_BODY_BYTES = 2**14
 """A request whose body has at least this size is processed in another thread.
@@ -112,23 +109,16 @@ class Context:
 
 
 async def read_json_body(request: web.Request) -> Any:
-    """Return the decoded JSON in the request's body.
+    """Return the decoded JSON in the request's body. Raise ApiError if the body is not valid JSON."""
 
-    Raise ApiError if the body is not valid JSON, and ValidationError if it contains more values than the limits allow.
-    """
-
-    def decode_within_limits(content: bytes) -> Any:
-        if violations := request_excess(content, request.config_dict[LIMITS_KEY]):
-            raise ValidationError(*violations)
+    def decode(content: bytes) -> Any:
         with pause_garbage_collection():
             return _decode(content)
 
     try:
-        return await read_body(request, decode_within_limits)
+        return await read_body(request, decode)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ApiError(400, "Invalid JSON", details=str(error)) from None
-    except RecursionError:
-        raise ApiError(400, "Invalid JSON", details="It is nested too deeply") from None
 
 
 async def read_definition(request: web.Request, kind: Kind) -> Any:

@@ -14,14 +14,19 @@ from aiohttp.typedefs import Handler, Middleware
 
 from mesosctl import __version__
 from mesosctl.runtime.flags.marathon import MarathonFlags
+from mesosctl.runtime.http.request_limits import RequestLimits
 from mesosctl.runtime.http.routing import route_path
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.events import PATH as EVENTS
 from mesosctl.runtime.marathon.api.logging import PATH as LOGGING
+from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model.answers.origin import RELEASE_HEADER
+from mesosctl.shared.marathon_model.field_table import REQUEST_VALUES
 
 MAX_BODY_BYTES = 16 * 2**20
 """The largest request body that is accepted. It is about the size of a group with ten thousand apps."""
+_MAX_DEPTH = 200
+"""The deepest nesting of a request. Each nested group takes two levels."""
 _API_PREFIXES = ("/v0/", "/v1/", "/v2/")
 _JSON = "application/json"
 _PLAIN = "text/plain"
@@ -31,6 +36,11 @@ _TASKS_SUFFIX = "/tasks"
 _UNCACHED = {hdrs.CACHE_CONTROL: "no-cache, no-store, must-revalidate", hdrs.PRAGMA: "no-cache", hdrs.EXPIRES: "0"}
 _METHODS = "GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE"
 _PREFLIGHT_MAX_AGE_SECONDS = "86400"
+
+
+def make_request_limits(limits: ServerLimits) -> RequestLimits:
+    remedy = "Send it in several parts, or have an operator raise the limit with --limits."
+    return RequestLimits(MAX_BODY_BYTES, _MAX_DEPTH, limits.get_value(REQUEST_VALUES), remedy)
 
 
 @web.middleware

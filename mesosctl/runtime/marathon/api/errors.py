@@ -75,8 +75,6 @@ async def convert_errors_to_json(request: web.Request, handler: Handler) -> web.
         if request.method == "OPTIONS":
             return web.Response(headers={hdrs.ALLOW: allowed})
         return _make_error_response(405, {"message": "Method Not Allowed"}, {str(hdrs.ALLOW): allowed})
-    except web.HTTPRequestEntityTooLarge as error:
-        return _make_error_response(413, {"message": "Request Entity Too Large", "details": error.text})
     except web.HTTPException:
         raise
     except Exception:

@@ -259,7 +259,7 @@ def _parse_update(body: bytes) -> SecretUpdate:
     """
     try:
         update = msgspec.json.decode(body, type=SecretUpdate)
-    except (msgspec.MsgspecError, ValueError, RecursionError):
+    except (msgspec.MsgspecError, ValueError):
         update = SecretUpdate()
 
     given_parts = [part for part in (update.value, update.base64, update.rollback) if part is not None]

@@ -11,19 +11,19 @@ from aiohttp.typedefs import Handler, Middleware
 
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.http.browsers import BrowserCheck
+from mesosctl.runtime.http.request_bodies import create_limited_application, enforce_limits
 from mesosctl.runtime.http.routing import TolerantPaths, routing_table_route
-from mesosctl.runtime.http.server import limit_length
 from mesosctl.runtime.marathon.api import page
 from mesosctl.runtime.marathon.api.apps import Apps
 from mesosctl.runtime.marathon.api.authentication import make_authentication_middleware
 from mesosctl.runtime.marathon.api.balancers import ConfirmationRoutes
 from mesosctl.runtime.marathon.api.compatibility import warn_of_unknown_fields
-from mesosctl.runtime.marathon.api.context import LIMITS_KEY, Context
+from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.conventions import (
-    MAX_BODY_BYTES,
     CorsPolicy,
     add_release_header,
     forbid_caching,
+    make_request_limits,
     require_json,
 )
 from mesosctl.runtime.marathon.api.deployments import DeploymentRoutes
@@ -95,8 +95,8 @@ def create_application(context: Context, proxy: Proxy) -> web.Application:
         cross_site_check.middleware(),
     ]
     after_authentication = [
-        limit_length(MAX_BODY_BYTES),
         require_json,
+        enforce_limits,
         proxy.middleware(),
         authorize,
         add_release_header,
@@ -109,8 +109,7 @@ def create_application(context: Context, proxy: Proxy) -> web.Application:
         *after_authentication,
     ]
 
-    app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
-    app[LIMITS_KEY] = flags.limits
+    app = create_limited_application(make_request_limits(flags.limits), middlewares)
     app.on_response_prepare.extend([forbid_caching, cors.add_cors_headers, warn_of_unknown_fields])
 
     for handler_class in _HANDLER_CLASSES:

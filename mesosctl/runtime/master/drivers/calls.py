@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from mesosctl.runtime.http.driver_messages import read_as
+from mesosctl.runtime.http.request_bodies import decode_message
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.master.drivers.older import CALLS
 from mesosctl.runtime.protocol.scheduler import Call
@@ -45,7 +45,7 @@ async def read_driver_message(
         return await _read_call(body)
     if (kind := _MESSAGE_TYPES_BY_NAME.get(name)) is None:
         return None
-    match await read_as(kind, body):
+    match await decode_message(kind, body):
         case messages.DeactivateFrameworkMessage() as message:
             return message
         case messages.RegisterFrameworkMessage(framework=info):
@@ -63,9 +63,9 @@ async def _read_call(body: bytes) -> DriverSubscription | Call:
     `SubscribeCall`, which has that field. If the call turns out not to be a SUBSCRIBE, the body is decoded again as a
     `Call`.
     """
-    driver_call = await read_as(messages.SubscribeCall, body)
+    driver_call = await decode_message(messages.SubscribeCall, body)
     if driver_call.type is not Call.Type.SUBSCRIBE or driver_call.subscribe is None:
-        return await read_as(Call, body)
+        return await decode_message(Call, body)
     arguments = driver_call.subscribe
     subscribe = Call.Subscribe(arguments.framework_info, arguments.suppressed_roles, arguments.offer_constraints)
     return _make_subscription(subscribe, force=bool(arguments.force))

@@ -19,8 +19,8 @@ import secrets
 from asyncio import TimerHandle, get_running_loop
 
 from mesosctl.runtime.http.audit import AuditLog
-from mesosctl.runtime.http.driver_messages import read_as
 from mesosctl.runtime.http.logins import Logins
+from mesosctl.runtime.http.request_bodies import decode_message
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.libprocess.address import Pid, parse_pid
 from mesosctl.runtime.libprocess.dialer import Dialer
@@ -106,19 +106,19 @@ class DriverLogins:
         if session is None or session.link.peer != message.sender:
             log.warning("Ignoring %s from %s: its login has ended", message.name, message.sender)
         elif kind == messages.AuthenticationStartMessage.__name__:
-            start = await read_as(messages.AuthenticationStartMessage, message.body)
+            start = await decode_message(messages.AuthenticationStartMessage, message.body)
             if start.mechanism != MECHANISM:
                 self._end_login(message.receiver, messages.AuthenticationErrorMessage(f"Only {MECHANISM} is supported"))
                 return
             session.challenge = make_challenge()
             session.link.send(messages.AuthenticationStepMessage(session.challenge))
         elif kind == messages.AuthenticationStepMessage.__name__:
-            answer = await read_as(messages.AuthenticationStepMessage, message.body)
+            answer = await decode_message(messages.AuthenticationStepMessage, message.body)
             self._check_answer(message.receiver, session, answer.data)
 
     async def _begin_login(self, message: Incoming) -> None:
         """Start a login: connect back to the driver, and send it the supported mechanisms."""
-        request = await read_as(messages.AuthenticateMessage, message.body)
+        request = await decode_message(messages.AuthenticateMessage, message.body)
         try:
             scheduler = parse_pid(request.pid)
         except ValueError as error:

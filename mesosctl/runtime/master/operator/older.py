@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import TypeVar
-from urllib.parse import parse_qsl
 
 from aiohttp import web
 
@@ -21,7 +20,7 @@ from mesosctl.runtime.http.answers import empty_response, json_response
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.operator_calls import describe_call_target
-from mesosctl.runtime.http.request_bodies import read_body
+from mesosctl.runtime.http.request_bodies import read_body, read_form
 from mesosctl.runtime.master.operator import maintenance, quota, set_aside
 from mesosctl.runtime.master.operator.context import MasterContext
 from mesosctl.runtime.master.operator.reads import end_framework
@@ -143,7 +142,7 @@ async def _change_machines(
 
 
 async def _teardown(context: MasterContext, request: web.Request) -> int:
-    framework_id = FrameworkID(_require_field(await read_body(request, _parse_form), "frameworkId"))
+    framework_id = FrameworkID(_require_field(await read_form(request), "frameworkId"))
     return end_framework(context, _add_to_audit(request, framework_id).value)
 
 
@@ -155,8 +154,9 @@ async def _perform_form_operation(
     The form's field `slaveId` names the agent.
     """
 
-    def read(body: bytes) -> tuple[AgentID, Offer.Operation]:
-        form = _parse_form(body)
+    form = await read_form(request)
+
+    def read(_: bytes) -> tuple[AgentID, Offer.Operation]:
         agent_id, operation = AgentID(_require_field(form, "slaveId")), make_operation(form)
         check_limits(operation, context.master.state.options.limits)
         return agent_id, operation
@@ -181,10 +181,6 @@ def _make_create_volumes(form: Form) -> Offer.Operation:
 
 def _make_destroy_volumes(form: Form) -> Offer.Operation:
     return _Operation(type=_Type.DESTROY, destroy=_Operation.Destroy(_parse_resources_field(form, "volumes")))
-
-
-def _parse_form(body: bytes) -> Form:
-    return dict(parse_qsl(body.decode("utf-8", "replace"), keep_blank_values=True))
 
 
 def _require_field(form: Form, name: str) -> str:
