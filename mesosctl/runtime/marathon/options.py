@@ -88,6 +88,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """One more than the highest service port that is assigned."""
     apache_mesos: bool = False
     """Whether the agents run Apache Mesos, rather than mesosctl's own implementation of Mesos."""
+    checkpoint: bool = True
+    """Whether agents store the tasks, so that they outlive a restart of the agent."""
     limits: ServerLimits = ServerLimits()
 
     @property
@@ -141,6 +143,7 @@ def make_core_options(flags: MarathonFlags) -> Options:
         local_port_min=flags.local_port_min,
         local_port_max=flags.local_port_max,
         apache_mesos=flags.apache_mesos,
+        checkpoint=flags.checkpoint,
         limits=flags.limits,
     )
 

@@ -17,6 +17,7 @@ from mesosctl.runtime.marathon.core.effects import StateChange
 from mesosctl.runtime.marathon.core.job_runner import ONE_OFF_SECONDS
 from mesosctl.runtime.marathon.core.job_runs import KEPT_RUNS, parse_task_id
 from mesosctl.runtime.marathon.core.job_structs import JobState
+from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.basics import Label, Labels, TaskID
@@ -57,9 +58,15 @@ class Store(FakeEffects):
 
 
 class Leader(World):
-    def __init__(self, values: dict[str, bytes] | None = None, start: float = NOON + 30, seed: int = 1) -> None:
+    def __init__(
+        self,
+        values: dict[str, bytes] | None = None,
+        start: float = NOON + 30,
+        seed: int = 1,
+        options: Options | None = None,
+    ) -> None:
         self.store = Store({} if values is None else values)
-        super().__init__(snapshot=self.store.archive.snapshot(), start=start, effects=self.store, seed=seed)
+        super().__init__(options, snapshot=self.store.archive.snapshot(), start=start, effects=self.store, seed=seed)
         self.jobs = self.marathon.jobs
 
     def define(self, schedule: dict[str, Any] | None = None, labels: object = None, **run: Any) -> Leader:
@@ -224,6 +231,43 @@ def test_task_is_restarted_only_if_it_is_known_to_have_failed(state: TaskState, 
     leader.status(*leader.launch(), state, **more)
     leader.clock.advance(10)
     assert (len(leader.launch()), leader.state.failure_count) == (launches, 1 - launches)
+
+
+def launch_unheard(**options: Any) -> tuple[Leader, str]:
+    """A leader whose run has a task that no status has confirmed, and the task's id."""
+    leader = Leader(options=Options(**options)).define()
+    leader.marathon.on_connected(None, "framework")
+    leader.jobs.run(ID)
+    return leader, *leader.launch()
+
+
+def report_missing(leader: Leader, task: str, state: TaskState = TaskState.TASK_GONE) -> tuple[int, int]:
+    """Report that the agent lacks the task. Returns the numbers of further launches and of failed runs."""
+    leader.status(task, state, source=_Source.SOURCE_MASTER, reason=_Reason.REASON_RECONCILIATION)
+    leader.clock.advance(2)
+    return len(leader.launch()), leader.state.failure_count
+
+
+def test_launch_that_never_reached_its_agent_is_repeated() -> None:
+    leader, task = launch_unheard()
+    successor = Leader(dict(leader.store.values))
+    for each in (leader, successor):
+        each.marathon.on_connected(None, "framework")
+        assert report_missing(each, task) == (1, 0)
+    assert report_missing(*launch_unheard(), TaskState.TASK_DROPPED) == (1, 0)
+
+
+@pytest.mark.parametrize("doubt", ["in flight", "heard of", "new framework", "restored", "no checkpoint", "apache"])
+def test_launch_is_not_repeated_in_doubt(doubt: str) -> None:
+    leader, task = launch_unheard(checkpoint=doubt != "no checkpoint", apache_mesos=doubt == "apache")
+    if doubt == "heard of":
+        leader.status(task, TaskState.TASK_STARTING)
+    if doubt == "restored":
+        leader = Leader({key: value for key, value in leader.store.values.items() if key != records.JOBS_CURRENT})
+        leader = Leader(leader.store.values)  # the doubt outlasts the first leader
+    if doubt != "in flight":
+        leader.marathon.on_connected(None, "other" if doubt == "new framework" else "framework")
+    assert report_missing(leader, task) == (0, 1)
 
 
 def test_run_that_a_host_refuses_during_its_shutdown_starts_elsewhere_even_without_restarts() -> None:

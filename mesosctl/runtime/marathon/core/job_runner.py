@@ -95,6 +95,8 @@ class _RunWatch:
     """Whether the runner is waiting for the agent's own status update, because the master has reported a failure
     without an exit code.
     """
+    may_be_in_flight: bool = True
+    """Whether the master may still accept the task's launch. A new connection to a master voids all earlier offers."""
     observable_since: float | None = None
     """Since when the task's status updates have been able to reach this Marathon.
 
@@ -158,6 +160,7 @@ class JobRunner:
         self._faults = Faults(clock)
         self._timer: Timer | None = None
         self._connected = False
+        self._framework_id = ""
 
     def start(self, stored: StoredJobs) -> None:
         """Take over the jobs from the store as the new leader, and begin to follow their schedules."""
@@ -306,11 +309,12 @@ class JobRunner:
     def wants_offers(self) -> bool:
         return bool(self._waiting)
 
-    def on_connected(self) -> None:
+    def on_connected(self, framework_id: str) -> None:
         """Ask the master about all tasks of jobs, and ask for offers if runs are waiting."""
-        self._connected = True
+        self._connected, self._framework_id = True, framework_id
         for entry, run in self._iter_active_runs():
-            entry.watches[run.id].observable_since = None
+            watch = entry.watches[run.id]
+            watch.observable_since, watch.may_be_in_flight = None, False
         self.reconcile(least_age=0.0)
         if self._waiting:
             self._want_offers()
@@ -412,6 +416,13 @@ class JobRunner:
             watch.contacted = self._clock.monotonic()
             return True
 
+        if not run.stopping and job_runs.is_lost_launch(
+            run.task, status, self._framework_id, may_be_in_flight=watch.may_be_in_flight
+        ):
+            # The task is forgotten, and the run waits for another offer.
+            self._save_run(entry, replace(run, tasks=run.tasks[:-1]), acknowledge)
+            return True
+
         updated_run = job_runs.apply_status(
             run, run.task, status, entry.job.run.restart, self._get_run_age(watch), self._clock.now()
         )
@@ -475,6 +486,8 @@ class JobRunner:
         for run in entry.state.active:
             if run.task is None:
                 self._fail(entry, run, "it was waiting when the restored backup was made, and may have run since")
+            elif run.task.kept_for:
+                self._save_run(entry, replace(run, tasks=(*run.tasks[:-1], replace(run.task, kept_for=""))))
 
     # Runs.
 
@@ -510,6 +523,9 @@ class JobRunner:
     def _assign_task(self, entry: _JobEntry, run: Run, match: Match, secrets: SecretValues) -> TaskInfo:
         """Record a new task of the run on the matched agent, and return the `TaskInfo` to launch."""
         task = RunTask(job_runs.make_task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
+        # Apache's agent may forget a task when its host loses power. Any agent does so without checkpoints.
+        if self._options.checkpoint and not self._options.apache_mesos:
+            task = replace(task, kept_for=self._framework_id)
         # The variables have the same names as in Metronome, Mesosphere's job scheduler.
         variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
         info = make_task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)

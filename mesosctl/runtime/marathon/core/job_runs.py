@@ -42,6 +42,21 @@ def parse_task_id(task_id: str) -> tuple[str, str] | None:
     return (match[1], match[2]) if match else None
 
 
+def is_lost_launch(task: RunTask, status: TaskStatus, framework_id: str, *, may_be_in_flight: bool) -> bool:
+    """Return whether a status proves that a task has never reached its agent, and never will.
+
+    An agent stores a task before it starts it, and keeps it until Marathon has stored and acknowledged its end. So a
+    task without any stored status that the agent lacks was lost on the way. `may_be_in_flight` says whether the master
+    could still accept the launch.
+    """
+    is_from_master = status.source is TaskStatus.Source.SOURCE_MASTER and status.reason is _Reason.REASON_RECONCILIATION
+    if not (is_from_master and framework_id and task.kept_for == framework_id):
+        return False
+    # With both states the master says that the agent has registered without the task. DROPPED means that this master
+    # has sent the launch, and GONE that it knows nothing about it.
+    return status.state is TaskState.TASK_DROPPED or (status.state is TaskState.TASK_GONE and not may_be_in_flight)
+
+
 def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, age: float, now: float) -> Run:
     """Return the run as it is after a status update of its current task.
 
@@ -55,7 +70,7 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
         return run
 
     started_at = task.started_at or (now if condition is Condition.RUNNING else None)
-    task = replace(task, state=status.state, started_at=started_at, ended=condition.terminal)
+    task = replace(task, state=status.state, started_at=started_at, ended=condition.terminal, kept_for="")
     run = replace(run, tasks=(*run.tasks[:-1], task))
     if not condition.terminal:
         return run

@@ -24,6 +24,12 @@ class RunTask(msgspec.Struct, frozen=True, omit_defaults=True):
     """None until the master has confirmed the launch."""
     started_at: float | None = None
     ended: bool = False
+    kept_for: str = ""
+    """The framework id for which the agent keeps this task, if it has received it, until Marathon has stored a status.
+
+    While this is Marathon's id, an agent that lacks the task has never started it. It is empty once a status has
+    arrived, and whenever that conclusion is not safe.
+    """
 
 
 class Run(msgspec.Struct, frozen=True, omit_defaults=True):

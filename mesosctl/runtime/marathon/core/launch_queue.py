@@ -287,7 +287,7 @@ class Launcher:
                 self.enqueue(self._definition(instance))
         if self._seeks_reservations():
             self._want_offers()
-        self.jobs.on_connected()
+        self.jobs.on_connected(framework_id)
 
     def on_disconnected(self) -> None:
         self._connected = False
