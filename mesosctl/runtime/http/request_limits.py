@@ -35,6 +35,7 @@ class RequestLimits:
     depth: int
     values: int
     values_remedy: str = "Send it in several parts."
+    """The advice in the refusal of too many values."""
 
     def check_size(self, size: int) -> None:
         if size > self.size:

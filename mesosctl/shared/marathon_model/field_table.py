@@ -244,7 +244,7 @@ REQUEST_VALUES = InputLimit(
     "request_values",
     1_000_000,
     LimitUnit.ITEMS,
-    "Values in the JSON of one request, counted by its commas and brackets.",
+    "Values in the JSON of one request.",
 )
 CHANGE_SIZE = InputLimit(
     "change_size", 1000, LimitUnit.ITEMS, "Apps and pods that one request creates or changes. Groups count separately."

@@ -14,6 +14,7 @@ LAYERS = (
         "background",
         "certificates",
         "clock",
+        "memory",
         "pages",
         "posix_acl",
         "sandbox_files",

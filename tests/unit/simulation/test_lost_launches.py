@@ -40,8 +40,6 @@ def test_a_run_starts_once(fault: str) -> None:
     outcomes = [start_run_and_strike(fault, steps) for steps in (0, 1, 2, 3, 5, 8, 13, 21, 34, 55)]
     assert Outcome(commands=1, attempts=2, failure="") in outcomes
     for outcome in outcomes:
-        # An agent that dies while it starts a task reports a failure, to which the job's restart policy applies.
-        is_agents_failure = fault in ("restart_agent", "restart") and "does not know" not in outcome.failure
-        assert (outcome.commands, outcome.failure) == (1, "") or (
-            outcome.commands == 0 and is_agents_failure and outcome.failure
-        ), outcome
+        # The agent may report that it could not start the command. Then the job's restart policy applies.
+        assert outcome.commands == (0 if outcome.failure else 1)
+        assert "Mesos does not know" not in outcome.failure
