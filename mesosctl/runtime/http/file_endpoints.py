@@ -39,9 +39,15 @@ def file_routes(files: Files) -> list[web.RouteDef]:
 
 
 async def _browse(files: Files, request: web.Request) -> web.StreamResponse:
-    """Respond with the entries of the directory at `?path=`."""
-    entries = files.browse(_read_path_parameter(request), permit_of(request))
-    return json_response(request, [_format_file_info(file_info) for file_info in entries])
+    """Respond with the entries of the directory at `?path=`.
+
+    The body is a plain list, as in Apache Mesos. So a header says if it is cut: `Content-Range: entries 0-9999/25000`.
+    """
+    entries, omitted = await files.browse_beginning(_read_path_parameter(request), permit_of(request))
+    response = json_response(request, [_format_file_info(file_info) for file_info in entries])
+    if omitted:
+        response.headers[hdrs.CONTENT_RANGE] = f"entries 0-{len(entries) - 1}/{len(entries) + omitted}"
+    return response
 
 
 async def _read(files: Files, request: web.Request) -> web.StreamResponse:

@@ -13,13 +13,16 @@ from __future__ import annotations
 import asyncio
 import errno
 import grp
+import heapq
 import os
 import pwd
 import re
 import stat
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
-from pathlib import Path, PurePosixPath
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import cache
+from itertools import count
+from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from mesosctl.runtime.authorization import ANYTHING, Permit
@@ -30,6 +33,8 @@ from mesosctl.shared.log_pages import STREAMS, LogPage, Period
 
 MAX_READ_BYTES = 16 * os.sysconf("SC_PAGE_SIZE")
 """The most bytes of a file in one answer."""
+MAX_LISTED_ENTRIES = 10_000
+"""The most entries of a directory in one answer."""
 _NOT_A_FILE_ERRNOS = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
 _TASK_LOG = re.compile(r"std(out|err)(\.[0-9]+)?")
 
@@ -46,6 +51,14 @@ class ResolvedPath(NamedTuple):
     """The path on the host."""
     root: str
     """The attached file or directory on the host, which `path` must not leave."""
+
+
+class Listing(NamedTuple):
+    """The first `MAX_LISTED_ENTRIES` entries of a directory, by name."""
+
+    entries: list[FileInfo]
+    omitted: int
+    """How many more entries the directory has."""
 
 
 class Files:
@@ -74,18 +87,19 @@ class Files:
         return dict(sorted(self._get_attached().items()))
 
     def browse(self, path: str, permit: Permit = ANYTHING) -> list[FileInfo]:
-        """Return the entries of a directory, sorted by name, or an empty list for a file.
+        """Return all entries of a directory, sorted by name, or an empty list for a file.
 
-        Raises Refusal (400, 403, 404).
+        Raises Refusal (400, 403, 404), also if the directory has too many entries.
         """
-        resolved = self._resolve(path, permit)
-        if not os.path.isdir(resolved.path):
-            return []
-        try:
-            with directory_in_sandbox(resolved.root, os.path.relpath(resolved.path, resolved.root)) as directory:
-                return list(_list_entries(directory, path, resolved.root))
-        except OSError as error:
-            raise Refusal(400, f"Failed to list '{path}': {error.strerror}.\n") from None
+        entries, omitted = _list_directory(self._resolve(path, permit), path)
+        if omitted:
+            limit = f"more than the limit of {MAX_LISTED_ENTRIES:,} entries"
+            raise Refusal(400, f"'{path}' has {limit}. /files/browse lists the first ones.\n")
+        return entries
+
+    async def browse_beginning(self, path: str, permit: Permit) -> Listing:
+        """Return the first entries of a directory, or none for a file. Raises Refusal (400, 403, 404)."""
+        return await asyncio.to_thread(_list_directory, self._resolve(path, permit), path)
 
     def read(self, path: str, offset: int, length: int | None, permit: Permit = ANYTHING) -> tuple[int, bytes]:
         """Return the size of a file, and up to `length` of its bytes from `offset` on.
@@ -180,24 +194,54 @@ class Files:
         raise Refusal(404, "")
 
 
-def _list_entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
-    """Yield the metadata of each entry of `directory`, whose virtual path is `path`.
+def _list_directory(resolved: ResolvedPath, path: str) -> Listing:
+    """Return the listing of a directory whose virtual path is `path`. Raises Refusal (400)."""
+    if not os.path.isdir(resolved.path):
+        return Listing([], 0)
+    try:
+        with directory_in_sandbox(resolved.root, os.path.relpath(resolved.path, resolved.root)) as directory:
+            # A task can make millions of files, so their names are never held all at once.
+            numbers = count()
+            with os.scandir(directory) as entries:
+                first = heapq.nsmallest(MAX_LISTED_ENTRIES, ((entry.name, next(numbers)) for entry in entries))
+            described = _describe_entries(str(directory), (name for name, _ in first), path, resolved.root)
+            return Listing(list(described), omitted=next(numbers) - len(first))
+    except OSError as error:
+        raise Refusal(400, f"Failed to list '{path}': {error.strerror}.\n") from None
+
+
+def _describe_entries(directory: str, names: Iterable[str], path: str, root: str) -> Iterator[FileInfo]:
+    """Yield the metadata of these entries of `directory`, whose virtual path is `path`.
 
     If a symbolic link points to something inside the attached directory `root`, the target's metadata are shown. For
     any other link, the link's own metadata are shown, because even the target's size might reveal something about a
     secret.
     """
-    for name in sorted(os.listdir(directory)):
-        display_name = os.fsencode(name).decode(errors="replace")  # names need not be valid text
-        with suppress(OSError):
-            status = os.lstat(directory / name)
+    # Each look-up reads /etc/passwd or /etc/group, or asks a directory service.
+    get_user_name, get_group_name = cache(_look_up_user_name), cache(_look_up_group_name)
+
+    for name in names:
+        try:
+            status = os.lstat(f"{directory}/{name}")
             if stat.S_ISLNK(status.st_mode):
-                target = os.path.realpath(directory / name)
+                target = os.path.realpath(f"{directory}/{name}")
                 if _is_below(target, root):
                     relative = os.path.relpath(target, root)
                     with directory_in_sandbox(root, os.path.dirname(relative)) as parent:
                         status = os.lstat(parent / os.path.basename(relative))
-            yield _make_file_info(f"{path.rstrip('/')}/{display_name}", status)
+        except OSError:
+            continue
+
+        display_name = os.fsencode(name).decode(errors="replace")  # names need not be valid text
+        yield FileInfo(
+            path=f"{path.rstrip('/')}/{display_name}",
+            nlink=status.st_nlink,
+            size=status.st_size,
+            mtime=TimeInfo(nanoseconds=int(status.st_mtime) * 10**9),
+            mode=status.st_mode,
+            uid=get_user_name(status.st_uid),
+            gid=get_group_name(status.st_gid),
+        )
 
 
 def _is_below(path: str, root: str) -> bool:
@@ -206,18 +250,6 @@ def _is_below(path: str, root: str) -> bool:
 
 def _make_inaccessible_error(path: str) -> Refusal:
     return Refusal(400, f"'{path}' is inaccessible.\n")
-
-
-def _make_file_info(path: str, status: os.stat_result) -> FileInfo:
-    return FileInfo(
-        path=path,
-        nlink=status.st_nlink,
-        size=status.st_size,
-        mtime=TimeInfo(nanoseconds=int(status.st_mtime) * 10**9),
-        mode=status.st_mode,
-        uid=_look_up_user_name(status.st_uid),
-        gid=_look_up_group_name(status.st_gid),
-    )
 
 
 def _look_up_user_name(number: int) -> str:

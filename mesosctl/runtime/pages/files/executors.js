@@ -2,14 +2,31 @@
 
 import { facts, h, megabytes, number, state, table } from "./ui.js";
 
-/** A row for each running and each ended task, from the `/state` of an agent. */
+/** The executor of a pod has a folder for each task. With other executors, the tasks share its folder. */
+const sandboxOf = (executor, task) => (executor.type === "DEFAULT" ? `${executor.directory}/tasks/${task.id}` : executor.directory);
+
+/** Returns what a running executor has reserved beyond its tasks, in the form of a task, or null if that is nothing. */
+function describeExecutor(executor, tasks) {
+  // Mesos counts in thousandths.
+  const rest = (name) => Math.round(1000 * tasks.reduce((left, task) => left - (task.resources[name] ?? 0), executor.resources[name] ?? 0)) / 1000;
+  const resources = { cpus: rest("cpus"), mem: rest("mem") };
+  // The agent makes the executor of a plain command itself, and the master allocates nothing for it.
+  const isCommand = [...tasks, ...executor.completed_tasks].some((task) => !task.executor_id);
+  if (isCommand || !(resources.cpus > 0 || resources.mem > 0)) return null;
+  return { id: executor.id, name: "(executor)", state: "TASK_RUNNING", resources };
+}
+
+/** A row for each running and each ended task, and for each executor with resources of its own, from the `/state` of an agent. */
 function tasksOf(agent) {
   const running = [];
   const ended = [];
   for (const framework of [...agent.frameworks, ...agent.completed_frameworks]) {
     for (const executor of [...framework.executors, ...framework.completed_executors]) {
-      const row = (task) => ({ task, framework, directory: executor.directory });
-      running.push(...[...executor.tasks, ...executor.queued_tasks].map(row));
+      const row = (task) => ({ task, framework, directory: sandboxOf(executor, task) });
+      const tasks = [...executor.tasks, ...executor.queued_tasks.map((task) => ({ ...task, state: "TASK_STAGING" }))];
+      const own = framework.executors.includes(executor) && describeExecutor(executor, tasks);
+      if (own) running.push({ task: own, framework, directory: executor.directory });
+      running.push(...tasks.map(row));
       ended.push(...executor.completed_tasks.map(row));
     }
   }

@@ -1,9 +1,10 @@
 // Files of a master or an agent: directories, and logs that can be followed.
 
-import { ago, bytes, get, h, table } from "./ui.js";
+import { address, ago, bytes, h, number, reach, table } from "./ui.js";
+import { Viewer } from "./viewer.js";
 
-const PIECE = 65536;
-const KEPT = 2 ** 20;
+const FIRST_BYTES = 2 ** 16;
+const OTHER_STREAM = { stdout: "stderr", stderr: "stdout" };
 
 const parent = (path) => path.replace(/\/+$/, "").replace(/\/[^/]*$/, "");
 const name = (path) => path.replace(/\/+$/, "").split("/").pop();
@@ -18,26 +19,61 @@ export function filesView(base, title) {
     async load(app, ...groups) {
       const path = app.parameters.get("path") ?? "/";
       if (app.parameters.has("file")) return { path, file: true };
-      return { path, entries: await get(`${base(...groups)}/browse`, { path }) };
+      const response = await request(base(...groups), "browse", { path });
+      const total = response.headers.get("Content-Range")?.split("/")[1];
+      return { path, entries: await response.json(), total };
     },
     draw(app, data, ...groups) {
       const head = h("h2", {}, title(...groups));
       const way = crumbs(app, data);
-      if (data.file) return [head, way, follow(app, base(...groups), data.path)];
+      if (data.file) return [head, way, showFile(app, base(...groups), data.path)];
       const directory = (entry) => entry.mode.startsWith("d");
-      return [head, way, table(app, "files", [
+      const cut = data.total && h("p", {}, `This directory has ${number(Number(data.total))} entries. The list and its filter cover only the first ${number(data.entries.length)} by name.`);
+      return [head, way, cut, table(app, "files", [
         ["Mode", (entry) => h("code", {}, entry.mode)],
         ["Owner", (entry) => `${entry.uid} ${entry.gid}`],
         ["Size", (entry) => (directory(entry) ? "" : bytes(entry.size)), "number"],
         ["Changed", (entry) => ago(entry.mtime)],
         ["Name", (entry) => h("a", { href: link(app, entry.path, !directory(entry)) }, name(entry.path), directory(entry) ? "/" : ""), "wide"],
-        ["", (entry) => (directory(entry) ? "" : h("a", { href: download(base(...groups), entry.path), download: name(entry.path), "aria-label": `Download ${name(entry.path)}` }, "Download"))],
+        ["", (entry) => (directory(entry) ? "" : downloadLink(base(...groups), entry.path))],
       ], data.entries, { text: (entry) => name(entry.path), empty: "The directory is empty." })];
     },
   };
 }
 
-const download = (base, path) => `${base}/download?${new URLSearchParams({ path })}`;
+/** Returns the response of `/files/ACTION`. Throws an Error with a message for the user, and the `status`. */
+async function request(base, action, query, headers = {}) {
+  const response = await reach(address(`${base}/${action}`, query), { headers });
+  if (response.ok) return response;
+  const message = (await response.text()).trim() || explainStatus(response.status, query.path);
+  throw Object.assign(new Error(message), { status: response.status });
+}
+
+function explainStatus(status, path) {
+  if (status === 403) return `You may not read ${name(path)}.`;
+  if (status !== 404) return `Cannot read ${name(path)}: status ${status}.`;
+  if (path.includes("\uFFFD")) return `The name of ${name(path)} is not valid UTF-8, so the web UI cannot open it. Rename it, or read it with mesosctl app exec.`;
+  return `${name(path)} does not exist. It may have been deleted.`;
+}
+
+const fetchSize = async (base, path) => (await (await request(base, "read", { path, offset: -1 })).json()).offset;
+
+/** A link that first checks whether the file can be read, because the page does not learn that a download has failed. */
+function downloadLink(base, path) {
+  const target = { href: address(`${base}/download`, { path }), download: name(path) };
+  const failure = h("span", {});
+  async function download(event) {
+    event.preventDefault();
+    failure.replaceChildren();
+    try {
+      await fetchSize(base, path);
+      h("a", target).click();
+    } catch (error) {
+      failure.replaceChildren(h("span", { role: "alert" }, error.message));
+    }
+  }
+  return h("span", { class: "download" }, h("a", { ...target, "aria-label": `Download ${name(path)}`, click: download }, "Download"), failure);
+}
 
 function link(app, path, isFile) {
   const parameters = new URLSearchParams({ path, root: app.parameters.get("root") ?? app.parameters.get("path") ?? "/" });
@@ -54,72 +90,46 @@ function crumbs(app, data) {
     steps.map((path, index) => [" / ", index === steps.length - 1 ? h("strong", {}, name(path)) : h("a", { href: link(app, path, false) }, name(path))]));
 }
 
-const OTHER_STREAM = { stdout: "stderr", stderr: "stdout" };
+/** Returns how many bytes at the end of UTF-8 belong to a character that is not complete. */
+function countUnfinishedBytes(data) {
+  const end = data.subarray(-3);
+  const first = end.findLastIndex((byte) => byte >> 6 !== 0b10);
+  // The first byte of a character begins with a 1 for each of its bytes.
+  const needed = first < 0 ? 0 : Math.clz32(~end[first] << 24);
+  return end.length - first < needed ? end.length - first : 0;
+}
 
-/** The end of a file, followed until the user leaves the view. Scrolling up stops following, scrolling to the end resumes it. */
-function follow(app, base, path) {
-  const text = h("pre", { class: "log", tabindex: "0", "aria-label": path, role: "log", scroll: scrolled });
-  const stick = h("input", { type: "checkbox", checked: true, id: "follow" });
+/** Returns a piece of a file for the viewer. `/files/read` cannot serve it, because it breaks a character at each end. */
+async function readPiece(base, path, start, length, size) {
+  const offset = Math.min(start, size);
+  const end = Math.min(offset + length, size);
+  if (offset === end) return { data: "", offset, nextOffset: offset, size };
+
+  const response = await request(base, "download", { path }, { Range: `bytes=${offset}-${end - 1}` });
+  const data = new Uint8Array(await response.arrayBuffer());
+  const complete = data.subarray(0, data.length - countUnfinishedBytes(data));
+  return { data: new TextDecoder("utf-8", { ignoreBOM: true }).decode(complete), offset, nextOffset: offset + complete.length, size };
+}
+
+let viewer = null;
+
+/** Returns the viewer of a file, which stays open until the user leaves the view. */
+function showFile(app, base, path) {
+  if (viewer) return viewer.root;
+
   const other = OTHER_STREAM[name(path)];
-  let top = 0;
-  const said = h("span", { class: "quiet" });
-  const earlier = h("button", { type: "button", hidden: true, click: () => before() }, "Earlier lines");
-  let from = null;
-  let to = 0;
-  let timer;
-  let left = false;
-  app.leave = () => { left = true; clearTimeout(timer); };
-
-  function scrolled() {
-    const atEnd = text.scrollTop + text.clientHeight >= text.scrollHeight - 5;
-    if (atEnd) stick.checked = true;
-    else if (text.scrollTop < top) stick.checked = false;
-    top = text.scrollTop;
-  }
-
-  const read = async (offset, length) => (await get(`${base}/read`, { path, offset, length })).data;
-
-  async function before() {
-    const start = Math.max(0, from - PIECE);
-    const height = text.scrollHeight;
-    text.prepend(await read(start, from - start));
-    from = start;
-    earlier.hidden = from === 0;
-    stick.checked = false;
-    text.scrollTop = text.scrollHeight - height;
-  }
-
-  async function more() {
-    try {
-      const size = (await get(`${base}/read`, { path, offset: -1 })).offset;
-      if (from === null || size < to) {
-        text.replaceChildren();
-        from = to = Math.max(0, size - PIECE);
-        earlier.hidden = from === 0;
-      }
-      while (to < size && !left) {
-        const end = Math.min(size, to + PIECE);
-        text.append(await read(to, end - to));
-        to = end;
-      }
-      if (stick.checked) {
-        while (text.childNodes.length > 1 && to - from > KEPT) {
-          from += new TextEncoder().encode(text.firstChild.textContent).length;
-          text.firstChild.remove();
-          earlier.hidden = false;
-        }
-        text.scrollTop = text.scrollHeight;
-      }
-      said.textContent = size ? bytes(size) : "The file is empty.";
-      app.complain("");
-    } catch (error) {
-      app.complain(error.message);
-    }
-    if (!left) timer = setTimeout(more, 1000);
-  }
-
-  more();
-  return [h("div", { class: "tools" }, h("label", { for: "follow" }, stick, "Follow"), earlier,
-    other ? h("a", { href: link(app, `${parent(path)}/${other}`, true) }, other) : null,
-    h("a", { href: download(base, path), download: name(path) }, "Download"), said), text];
+  viewer = new Viewer({ links: [other ? h("a", { href: link(app, `${parent(path)}/${other}`, true) }, other) : null, downloadLink(base, path)] });
+  viewer.open({
+    name: "The file",
+    read: async (offset, length) => readPiece(base, path, offset, length, await fetchSize(base, path)),
+    async readEnd() {
+      const size = await fetchSize(base, path);
+      return readPiece(base, path, Math.max(0, size - FIRST_BYTES), FIRST_BYTES, size);
+    },
+  });
+  app.leave = () => {
+    viewer.close();
+    viewer = null;
+  };
+  return viewer.root;
 }
