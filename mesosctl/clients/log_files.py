@@ -1,16 +1,21 @@
 """Fetches pages of a task's logs through Marathon, and makes pages from plain files where a server has none."""
 
+import threading
+import weakref
 from collections.abc import Callable
 from functools import partial
 from itertools import accumulate, pairwise
 from typing import NamedTuple, Protocol
 
+from mesosctl.clients.answers import LogPart
 from mesosctl.clients.errors import MarathonError
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.log_pages import MAX_ROTATED_FILES, STREAMS, Extent, LogPage, Mark, Period, find_file, name_file
 
 _HEAD_BYTES = 256
+_AGENTS_LOCK = threading.Lock()
+"""Held while an agent is asked in place of Marathon, because the agents' clients are not thread-safe."""
 
 
 class FilePiece(NamedTuple):
@@ -32,6 +37,29 @@ class LogFiles(Protocol):
         """Return a piece of a single file. A missing file counts as empty."""
 
 
+class MarathonConnections:
+    """Lets several threads read logs through Marathon at once, and keeps their connections for the next requests."""
+
+    def __init__(self, marathon: MarathonClient) -> None:
+        self._marathon = marathon
+        self._owner = threading.current_thread()
+        self._idle: list[MarathonClient] = []
+
+    def log_part(self, id: str, task: str, file: str, **position: int) -> LogPart:
+        if threading.current_thread() is self._owner:
+            return self._marathon.log_part(id, task, file, **position)
+
+        try:
+            client = self._idle.pop()
+        except IndexError:
+            client = self._marathon.duplicate()
+            weakref.finalize(self, client.close)
+        try:
+            return client.log_part(id, task, file, **position)
+        finally:
+            self._idle.append(client)
+
+
 class MarathonFiles:
     """Reads a task's stdout and stderr through Marathon. It implements `LogFiles`.
 
@@ -40,7 +68,11 @@ class MarathonFiles:
     """
 
     def __init__(
-        self, marathon: MarathonClient, id: str, task: str, open_on_agent: Callable[[], LogFiles] | None = None
+        self,
+        marathon: MarathonClient | MarathonConnections,
+        id: str,
+        task: str,
+        open_on_agent: Callable[[], LogFiles] | None = None,
     ) -> None:
         self._read = partial(marathon.log_part, id, task)
         self._open_on_agent = open_on_agent
@@ -48,7 +80,8 @@ class MarathonFiles:
 
     def read_page(self, name: str, position: int, length: int, period: Period | None) -> LogPage | None:
         if self._on_agent:
-            return self._on_agent.read_page(name, position, length, period)
+            with _AGENTS_LOCK:
+                return self._on_agent.read_page(name, position, length, period)
 
         try:
             page = self._read(name, position=position, length=length, **(period._asdict() if period else {})).page
@@ -56,8 +89,9 @@ class MarathonFiles:
             if self._open_on_agent is None:
                 raise
             try:
-                files = self._open_on_agent()
-                page = files.read_page(name, position, length, period)
+                with _AGENTS_LOCK:
+                    files = self._open_on_agent()
+                    page = files.read_page(name, position, length, period)
             except MesosctlError:
                 raise refusal from None
             self._on_agent = files
@@ -68,7 +102,8 @@ class MarathonFiles:
 
     def read_file(self, name: str, offset: int, length: int) -> FilePiece:
         if self._on_agent:
-            return self._on_agent.read_file(name, offset, length)
+            with _AGENTS_LOCK:
+                return self._on_agent.read_file(name, offset, length)
         part = self._read(name, offset=offset, length=length)
         return FilePiece(part.data.encode(), part.next_offset, part.size)
 

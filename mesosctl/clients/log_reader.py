@@ -5,12 +5,13 @@
 
 import codecs
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import NamedTuple
 
 from mesosctl.clients.log_files import LogFiles, UnindexedLog
-from mesosctl.shared.log_pages import MAX_PAGE_BYTES, LogPage, Mark, Period
+from mesosctl.clients.log_spool import PageSpool
+from mesosctl.shared.log_pages import MAX_PAGE_BYTES, LogPage, Mark, Period, find_file
 
 MAX_LINE_CHARACTERS = 2**20
 MIN_PAGE_BYTES = 2**15
@@ -45,6 +46,8 @@ class LogReader:
         self._unindexed: UnindexedLog | None = None
         self._searched_page: LogPage | None = None
         """The page that `seek` has read last. Reading usually begins with it."""
+        self._spooled_pages: dict[int, Callable[[], LogPage]] = {}
+        """Loads the other pages that `seek` has read, by their positions."""
 
         self._position = 0
         self._wanted_from = 0
@@ -56,10 +59,11 @@ class LogReader:
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
         self._unfinished = LogText("", Mark(0))
 
-    def seek(self, count: int | None, max_bytes: float = math.inf) -> None:
+    def seek(self, count: int | None, max_bytes: float = math.inf, spool: PageSpool | None = None) -> None:
         """Move to the last `count` lines of the period, or to its first line if `count` is None.
 
-        The search gives up after about `max_bytes`, without a note.
+        The search gives up after about `max_bytes`, without a note. With `spool`, the next call of `read` does not
+        fetch again what was searched.
         """
         page = self._fetch(0, 0, self._period)
         log_end = page.files[-1].end
@@ -73,7 +77,7 @@ class LogReader:
         found = 0
         for start, stop in self._step_backwards(page, self._wanted_from if count is None else end):
             has_left_period = False
-            for data, mark in self._read_range(start, stop):
+            for data, mark in self._read_range(start, stop, spool):
                 if self._is_wanted(mark):
                     has_unfinished_line = mark.end == log_end and not data.endswith(b"\n")
                     found += data.count(b"\n") + has_unfinished_line
@@ -88,9 +92,20 @@ class LogReader:
         """Yield the output up to the log's present end, even if the task writes faster than this reads."""
         stop, self._stop = self._stop, None
         self._is_stopped_early &= stop is not None
+        searched, self._searched_page = self._searched_page, None
+        spooled, self._spooled_pages = self._spooled_pages, {}
+
         while stop is None or self._position < stop:
-            page, self._searched_page = self._searched_page, None
-            if page is None or page.position != self._position:
+            # The searched pages begin after the position if the log has lost its beginning.
+            position = self._position
+            if searched:
+                position = max(position, find_file(searched.files, position)[1])
+
+            if searched and searched.position == position:
+                page = searched
+            elif position in spooled:
+                page = spooled.pop(position)()
+            else:
                 length = self.page_bytes if stop is None else min(self.page_bytes, stop - self._position)
                 page = self._fetch(self._position, length)
             stop = page.files[-1].end if stop is None else stop
@@ -127,11 +142,13 @@ class LogReader:
                 yield start, end
                 end, step = start, min(4 * step, self.page_bytes)
 
-    def _read_range(self, start: int, end: int) -> Iterator[tuple[bytes, Mark]]:
+    def _read_range(self, start: int, end: int, spool: PageSpool | None) -> Iterator[tuple[bytes, Mark]]:
         while start < end:
             page = self._fetch(start, end - start)
             if page.position != start or not page.marks:
                 return
+            if spool and self._searched_page and (load := spool.keep(self._searched_page)):
+                self._spooled_pages[self._searched_page.position] = load
             self._searched_page = page
             yield from _split_at_marks(page)
             start = page.marks[-1].end

@@ -7,17 +7,19 @@ text instead. If a file is not valid UTF-8, the length of that text does not tel
 """
 
 import base64
+import posixpath
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Any
 from urllib.parse import urlencode
+lazy import difflib
 
 from mesosctl.clients.answers import LogPart, decode_answer
 from mesosctl.clients.log_files import FilePiece
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.log_pages import STREAMS, LogPage, Period
-from mesosctl.support.text import bracket_ipv6, printable
+from mesosctl.support.text import bracket_ipv6, list_some, printable, printable_line
 from mesosctl.transport import TransportError
 from mesosctl.transport.http.client import HttpAnswer, HttpClient
 
@@ -97,6 +99,9 @@ class SandboxFiles:
 
     def read_page(self, name: str, position: int, length: int, period: Period | None) -> LogPage | None:
         if name not in STREAMS:
+            # A task's logs count as empty until they exist, but any other name may be misspelt.
+            if self._request_piece(name, 0, 0).status == 404:
+                raise self._make_missing_file_error(name)
             return None
         # An agent without pages ignores `position`, and only reports the file's size.
         query = {"path": f"{self._sandbox}/{name}", "offset": -1, "position": position, "length": length}
@@ -106,11 +111,30 @@ class SandboxFiles:
         return decode_answer(self._parse_response(answer, name), LogPart, self._server.url).page
 
     def read_file(self, name: str, offset: int, length: int) -> FilePiece:
-        piece = {"path": f"{self._sandbox}/{name}", "offset": offset, "length": length}
-        answer = self._server.request("POST", "/api/v1", {"type": "READ_FILE", "read_file": piece}, is_repeatable=True)
+        answer = self._request_piece(name, offset, length)
         content = {} if answer.status == 404 else self._parse_response(answer, name).get("read_file") or {}
         data = base64.b64decode(content.get("data") or "")
         return FilePiece(data, offset + len(data), int(content.get("size", 0)))
+
+    def _request_piece(self, name: str, offset: int, length: int) -> HttpAnswer:
+        piece = {"path": f"{self._sandbox}/{name}", "offset": offset, "length": length}
+        return self._server.request("POST", "/api/v1", {"type": "READ_FILE", "read_file": piece}, is_repeatable=True)
+
+    def _make_missing_file_error(self, name: str) -> SandboxError:
+        """Return the error for a file that does not exist, with the names of the files next to it."""
+        folder = posixpath.dirname(name)
+        answer = self._server.get("/files/browse", {"path": f"{self._sandbox}/{folder}"})
+        try:
+            names = [posixpath.join(folder, posixpath.basename(entry["path"])) for entry in answer.json]
+        except ValueError, TypeError, KeyError:
+            names = []
+
+        if similar := difflib.get_close_matches(name, names, n=1):
+            fix = f"did you mean {similar[0]}?"
+        else:
+            fix = f"it has {list_some(names, 'files')}" if names else "give a path below the task's working directory"
+        what = f"the sandbox of {self.instance.task} has no file {name}"
+        return SandboxError(printable_line(what), fix=printable_line(fix))
 
     @cached_property
     def _sandbox(self) -> str:

@@ -9,8 +9,9 @@ import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
+from itertools import chain, islice
 
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.log_selection import LogFormatter, LogSelection, ends_before, format_time, is_over
@@ -18,15 +19,19 @@ from mesosctl.apps.inspection.logs import LogSource, TaskLogs, add_advice
 from mesosctl.apps.inspection.lookup import absolute, suggest_ids_if_not_found
 from mesosctl.apps.inspection.single_task_logs import SingleTaskLogs
 from mesosctl.clients.log_reader import MIN_PAGE_BYTES, LogReader, LogText
+from mesosctl.clients.log_spool import PageSpool
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.log_pages import MAX_PAGE_BYTES, MICROSECONDS, STREAMS, Mark
 from mesosctl.support.frozen import frozen
 from mesosctl.support.refused_logins import raise_if_refused
+from mesosctl.support.threads import map_concurrently
 
 POLL_SECONDS = 1.0
 """Seconds between two checks of the files and of the instances."""
 FAILURES_BEFORE_REPORT = 5
 """How many attempts in a row to read a file must fail before the error is reported."""
+CONCURRENT_TASKS = 8
+"""Of how many tasks the first pages are fetched at once."""
 _MERGED_BYTES = 2**21
 """How much output is held for all logs together, unless they are very many."""
 
@@ -154,7 +159,8 @@ class LogStream:
             except MesosctlError as error:
                 self._failures[None] = FAILURES_BEFORE_REPORT
                 yield add_advice(error)
-        yield from self._read_all(self._read_selected_lines)
+        with closing(PageSpool()) as spool:
+            yield from self._read_all(partial(self._read_selected_lines, spool))
 
     def follow_new_lines(self) -> Iterator[LogItem]:
         """Yield new lines until no more can come, also from tasks that start later. Call `read_last_lines` first."""
@@ -192,11 +198,20 @@ class LogStream:
     def _read_all(self, read: Callable[[LogSource, LogReader], Iterator[LogText | MesosctlError]]) -> Iterator[LogItem]:
         """Call `read` for every open file, and yield the results in the order that the selection asks for."""
         share = _MERGED_BYTES // max(1, len(self._readers) * len(self._file_names))
-        logs = []
-        for source, readers in self._readers.items():
-            for number, reader in enumerate(readers):
+        is_concurrent = isinstance(self._logs, TaskLogs) and self._logs.reads_through_marathon(self._file_names)
+
+        def begin_reading(source: LogSource) -> list[Iterator[tuple[Mark, LogItem]]]:
+            logs = []
+            for number, reader in enumerate(self._readers[source]):
                 reader.page_bytes = max(MIN_PAGE_BYTES, min(share, MAX_PAGE_BYTES))
-                logs.append(self._present(source, number, read(source, reader)))
+                items = read(source, reader)
+                # Usually all requests for a file are made before its first item.
+                first = list(islice(items, 1 if is_concurrent else 0))
+                logs.append(self._present(source, number, chain(first, items)))
+            return logs
+
+        threads = CONCURRENT_TASKS if is_concurrent else 1
+        logs = chain.from_iterable(map_concurrently(begin_reading, list(self._readers), threads))
 
         # A task's files usually fail for the same reason.
         errors: set[str] = set()
@@ -207,12 +222,14 @@ class LogStream:
                 errors.add(str(item))
             yield item
 
-    def _read_selected_lines(self, source: LogSource, reader: LogReader) -> Iterator[LogText | MesosctlError]:
+    def _read_selected_lines(
+        self, spool: PageSpool, source: LogSource, reader: LogReader
+    ) -> Iterator[LogText | MesosctlError]:
         try:
             # An agent that does not answer would otherwise be waited for once for each file.
             if source in self._unreadable:
                 raise self._unreadable[source]
-            reader.seek(self._selection.lines)
+            reader.seek(self._selection.lines, spool=spool)
             yield from reader.read()
             if source.ended or not self._follows:
                 yield from reader.finish()

@@ -6,12 +6,12 @@ from the task's sandbox on the agent.
 """
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import LogSourceAnswer
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.log_files import MarathonFiles
+from mesosctl.clients.log_files import MarathonConnections, MarathonFiles
 from mesosctl.clients.log_reader import LogReader, list_lines
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.sandbox import Agents, SandboxError, SandboxFiles
@@ -84,6 +84,7 @@ class TaskLogs:
 
     def __init__(self, marathon: MarathonClient, agents: Callable[[], Agents], *, direct: bool = False) -> None:
         self._marathon = marathon
+        self._connections = MarathonConnections(marathon)
         self._get_agents = agents
         self._direct = direct
         self.complete_since: float | None = None
@@ -125,14 +126,18 @@ class TaskLogs:
         crashed = next(failed, None) if is_worth_showing else None
         return [_make_source(task, crashed=task is crashed) for task in listed]
 
+    def reads_through_marathon(self, names: Iterable[str]) -> bool:
+        """Return whether these files are read through Marathon. Only then may each reader have a thread of its own."""
+        return self._reads_through_marathon and all(name in STREAMS for name in names)
+
     def open_file(self, id: str, task: Instance, name: str, period: Period | None = None) -> LogReader:
         """Return a reader for the file `name` in the sandbox of a task that `list_sources` has returned."""
 
         def open_on_agent() -> SandboxFiles:
             return SandboxFiles(self._get_agents().connect_to_agent(task), task)
 
-        if self._reads_through_marathon and name in STREAMS:
-            return LogReader(MarathonFiles(self._marathon, id, task.task, open_on_agent), name, period)
+        if self.reads_through_marathon([name]):
+            return LogReader(MarathonFiles(self._connections, id, task.task, open_on_agent), name, period)
         return LogReader(open_on_agent(), name, period)
 
     def read_excerpt(self, id: str, instance: Instance) -> LogExcerpt:

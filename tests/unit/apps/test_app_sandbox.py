@@ -36,6 +36,8 @@ class Agent:
             return 200, {"frameworks": [{}], "completed_frameworks": [self._framework]}
         if path.startswith("/files/read?"):
             return 200, {"data": "", "offset": 0}
+        if path.startswith("/files/browse?"):
+            return 200, [{"path": name} for name in self.files]
         assert (method, path, body["type"]) == ("POST", "/api/v1", "READ_FILE")
         call = body["read_file"]
         if call["path"] not in self.files:
@@ -105,6 +107,17 @@ class TestTail:
         agent.files[path] = b"found\n"
         with serving(agent) as asked:
             assert read_last(open_stdout(asked.url, instance()), 1) == ["found"]
+
+    @pytest.mark.parametrize(("name", "fix"), [("acess.log", "did you mean access.log?"), ("x", "it has access.log")])
+    def test_a_misspelt_file_is_an_error_and_an_empty_one_is_not(self, name: str, fix: str) -> None:
+        agent = Agent()
+        agent.files["/box/access.log"] = b""
+        with serving(agent) as asked:
+            files = SandboxFiles(HttpClient(asked.url), instance())
+            assert read_last(LogReader(files, "access.log"), 1) == []
+            with pytest.raises(SandboxError, match=f"{TASK} has no file {name}") as raised:
+                read_last(LogReader(files, name), 1)
+        assert raised.value.fix == fix
 
     def test_no_sandbox(self) -> None:
         with serving(Agent()) as asked, pytest.raises(SandboxError, match="no sandbox for other"):

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from mesosctl.clients.errors import Unavailable, make_marathon_error
 from mesosctl.runtime.marathon.api import logs
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
+from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster, open_connection_pool, open_file
 from mesosctl.runtime.marathon.core.structs import TaskPlace
 
 LOGIN = "Basic dGVzdDp0ZXN0"
@@ -105,6 +105,26 @@ def test_a_file_that_does_not_exist_yet_is_empty(read):
 def test_a_fault_is_never_an_empty_log(read, fault, message):
     with pytest.raises(ApiError, match=message):
         read("tail=1", **fault)
+
+
+def test_users_share_a_connection_but_not_their_credentials():
+    seen = []
+
+    async def report_size(request):
+        seen.append((request.transport.get_extra_info("peername"), request.headers.get("Authorization")))
+        return web.json_response({"offset": 0})
+
+    async def read_twice():
+        pool = open_connection_pool()
+        async with server(web.get("/page/agents/S0/files/read", report_size)) as master:
+            leader = LeadingMaster("", master.make_url("/"), None)
+            for login in (LOGIN, None):
+                async with open_file(pool, leader, login, "F", TASK, "stdout", asks_agent=False, page_query={}):
+                    pass
+        return pool
+
+    assert asyncio.run(read_twice()).closed
+    assert seen == [(seen[0][0], LOGIN), (seen[0][0], None)]
 
 
 def test_an_unreachable_agent_is_not_mistaken_for_an_election(read):

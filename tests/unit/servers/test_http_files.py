@@ -133,6 +133,25 @@ def test_links_that_stay_inside(box: Path) -> None:
     assert files(box).read(f"{box}/sub/../sub/deep", 0, None) == (4, b"deep")
 
 
+def test_a_listing_beyond_the_limit_is_marked_as_cut_or_refused(box: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesosctl.runtime.http.files.MAX_LISTED_ENTRIES", 2)
+    (box / "sub/z").touch()
+
+    async def check(get: Get) -> None:
+        _, headers, body = await get("/files/browse?path=/box/sub")
+        assert (len(json.loads(body)), headers.get("Content-Range")) == (2, None)
+        assert len(files(box).browse("/box/sub")) == 2
+
+        (box / "sub/a").touch()
+        _, headers, body = await get("/files/browse?path=/box/sub")
+        assert [entry["path"] for entry in json.loads(body)] == ["/box/sub/a", "/box/sub/deep"]
+        assert headers["Content-Range"] == "entries 0-1/3"
+        with pytest.raises(Refusal, match="more than the limit of 2 entries"):
+            files(box).browse("/box/sub")
+
+    serving(box, check)
+
+
 def test_browse_lists_the_files_of_a_folder(box: Path) -> None:
     async def check(get: Get) -> None:
         status, _, body = await get("/files/browse?path=/box/sub/")

@@ -11,6 +11,7 @@ from __future__ import annotations
 import codecs
 import re
 from collections.abc import Iterator
+from functools import cache
 from typing import Any, NamedTuple
 
 import msgspec
@@ -20,7 +21,7 @@ from mesosctl.runtime.marathon.api.context import Context, make_json_response, r
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.job_views import list_log_sources
 from mesosctl.runtime.marathon.api.jobs import require_job
-from mesosctl.runtime.marathon.api.sandboxes import SandboxFile, open_file
+from mesosctl.runtime.marathon.api.sandboxes import SandboxFile, open_connection_pool, open_file
 from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import TaskPlace
@@ -41,6 +42,7 @@ _ESTIMATED_LINE_BYTES = 512
 class Logs:
     def __init__(self, context: Context) -> None:
         self._context = context
+        self._get_connection_pool = cache(open_connection_pool)
 
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/logs", self.read), web.get("/v2/logs/sources", self.sources)]
@@ -73,6 +75,7 @@ class Logs:
         # The master of mesosctl's own Mesos runtime forwards a request for a file to the agent. Apache Mesos' master
         # does not, so Marathon must then ask the agent itself.
         async with open_file(
+            self._get_connection_pool(),
             context.master,
             authorization,
             framework_id,

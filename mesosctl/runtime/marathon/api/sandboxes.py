@@ -9,6 +9,7 @@ may read a sandbox.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import Any, NamedTuple, Protocol
@@ -18,6 +19,7 @@ import msgspec
 from aiohttp import hdrs
 from yarl import URL
 
+from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.runtime.tls import Client
@@ -222,8 +224,22 @@ def _make_read_error(host: str, status: int, reason: str) -> ApiError:
     return ApiError(502, f"Cannot read the log on {host}: {reason or f'status {status}'}", agent=host)
 
 
+def open_connection_pool() -> aiohttp.TCPConnector:
+    """Return a pool of connections for `open_file`. It is closed when the event loop ends."""
+    # With a limit, the requests for an agent that does not respond would hold up all others.
+    pool = aiohttp.TCPConnector(limit=0)
+
+    async def close_at_exit() -> None:
+        async with pool:
+            await asyncio.Future()
+
+    start_one_off(close_at_exit())
+    return pool
+
+
 @asynccontextmanager
 async def open_file(
+    pool: aiohttp.TCPConnector,
     master: LeadingMaster,
     authorization: str | None,
     framework_id: str,
@@ -242,7 +258,10 @@ async def open_file(
     headers = {hdrs.ACCEPT_ENCODING: "identity", **({hdrs.AUTHORIZATION: authorization} if authorization else {})}
 
     try:
-        async with aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, auto_decompress=False) as session:
+        # Users share the connections, but each request has its own session, and so its own credentials and cookies.
+        async with aiohttp.ClientSession(
+            connector=pool, connector_owner=False, timeout=_TIMEOUT, headers=headers, auto_decompress=False
+        ) as session:
             agent = await _look_up_agent(session, master, place) if asks_agent else None
             for sandbox in _list_possible_sandboxes(place):
                 path = f"/frameworks/{framework_id}/executors/{sandbox}/{name}"
