@@ -4,7 +4,7 @@ mesosctl installs the file on the hosts. Masters, agents and Marathon read it fr
 
     {"logins": [{"name": "ci", "kind": "deploy", "groups": ["/shop"], "hashes": ["pbkdf2-sha256$600000$…$…"]}]}
 
-docs/reference/rights.md describes the rights of each kind of account.
+docs/users.md describes the rights of each kind of account.
 """
 
 from __future__ import annotations

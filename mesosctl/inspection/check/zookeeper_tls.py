@@ -34,7 +34,7 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
         return (
             f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(custom_keys)}",
             "make sure that your settings encrypt the connections "
-            "(see `mesosctl explain docs/reference/protection.md#zookeeper`)",
+            "(see `mesosctl explain docs/security.md#zookeeper`)",
         )
     if version := tls.find_too_old_version(cluster, facts):
         return (

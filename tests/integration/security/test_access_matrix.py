@@ -1,6 +1,6 @@
 """Every kind of credential tries every kind of action on a real master, agent and Marathon.
 
-The result is the table in docs/reference/rights.md. `GOLDEN=update` writes it.
+The result is the table in docs/users.md. `GOLDEN=update` writes it.
 """
 
 import base64
@@ -22,7 +22,7 @@ from mesosctl.shared.logins import LoginEntry
 from tests.integration.programs import WAIT_SECONDS
 from tests.integration.site_with_logins import LOGINS, SECRET, Site, password
 
-DOCS = Path(__file__).parents[3] / "docs/reference/rights.md"
+DOCS = Path(__file__).parents[3] / "docs/users.md"
 TABLE = re.compile(r"^\| action \|.*?\n\n", re.MULTILINE | re.DOTALL)
 TOKEN_PRINTER = '#!/bin/sh\necho "answers $MESOS_EXECUTOR_AUTHENTICATION_TOKEN"\nexec sleep 1000\n'
 Action = Callable[[str], bool]

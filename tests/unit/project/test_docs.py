@@ -67,7 +67,7 @@ def printed_texts() -> Iterator[str]:
 
 def test_links_that_the_program_prints_lead_somewhere() -> None:
     links = {link for text in printed_texts() for link in re.findall(r"\b(docs/[\w/-]+\.md)#?([\w-]*)", text)}
-    assert ("docs/reference/protection.md", "zookeeper") in links
+    assert ("docs/security.md", "zookeeper") in links
     for name, anchor in links:
         assert (ROOT / name).exists(), name
         assert not anchor or anchor in anchors(ROOT / name), f"{name}#{anchor}"

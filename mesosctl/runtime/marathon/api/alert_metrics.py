@@ -1,4 +1,4 @@
-"""Computes the Prometheus metrics that the alerts about apps, pods and jobs use (docs/reference/monitoring.md).
+"""Computes the Prometheus metrics that the alerts about apps, pods and jobs use (docs/monitoring.md).
 
 Each `find_…` function yields the alert conditions that are true right now, and `add_conditions` turns them into
 samples. A metric has a sample only while its condition is true. So an alerting rule just tests whether the sample

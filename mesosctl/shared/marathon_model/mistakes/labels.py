@@ -206,7 +206,7 @@ def _explain_label_problem(app: App, problem: LabelProblem, *, has_ingress: bool
     elif problem.fault in (LabelFault.UNSUPPORTED, LabelFault.MAY_RESTRICT) and not is_marathon_lb_label:
         # Both faults mean that the label is unknown. With `MAY_RESTRICT`, it may have been meant to restrict access.
         suggestion = _guess_label(app, problem.label)
-        fix = did_you_mean(suggestion, "`mesosctl explain docs/reference/ingress.md` lists the labels")
+        fix = did_you_mean(suggestion, "`mesosctl explain docs/ingress.md#labels` lists the labels")
         yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, suggestion)
     elif has_ingress and problem.blocks_port:
         # The problem is serious enough that the ingress would not serve the port at all.
