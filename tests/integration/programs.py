@@ -30,14 +30,14 @@ class Programs:
         self._start("master", f"--ip=127.0.0.1 --port={self.master_port} --work_dir={work_dir}".split(), flags)
         self.wait(lambda: self.get("/health") is not None)
 
-    def start_agent(self, *flags: str) -> None:
+    def start_agent(self, *flags: str, resources: str = "cpus:2;mem:512;disk:1024") -> None:
         """The agent runs when the master has it."""
         arguments = [
             "--ip=127.0.0.1",
             f"--port={self.agent_port}",
             f"--master=127.0.0.1:{self.master_port}",
             f"--work_dir={self.folder / 'agent'}",
-            f"--resources=cpus:2;mem:512;disk:1024;{TASK_PORTS_FLAG}",
+            f"--resources={resources};{TASK_PORTS_FLAG}",
             "--registration_backoff_factor=10ms",
             *([] if os.geteuid() == 0 else ["--no-switch_user"]),
         ]

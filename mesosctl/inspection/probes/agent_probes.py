@@ -139,11 +139,16 @@ def connect_over(route: ProbeRoute, cluster: Cluster, url: str) -> HttpClient:
     return HttpClient(url, login=login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
 
 
-def build_framework_info(cluster: Cluster, marathon_flags: Mapping[str, str]) -> dict[str, str]:
+def build_framework_info(cluster: Cluster, marathon_flags: Mapping[str, str]) -> dict[str, object]:
     """Return the FrameworkInfo for test tasks with the Unix account of the apps of a Marathon with these flags."""
     login = endpoints.find_login(cluster, Role.MASTER)
     account = task_user.read_default_account(marathon_flags)
-    return {"name": NAME, "user": account} | ({"principal": login.user} if login else {})
+
+    # Without this capability, the master would not offer the agents that have GPUs.
+    info: dict[str, object] = {"name": NAME, "user": account, "capabilities": [{"type": "GPU_RESOURCES"}]}
+    if login:
+        info["principal"] = login.user
+    return info
 
 
 def prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:

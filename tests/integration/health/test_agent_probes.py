@@ -72,6 +72,12 @@ def test_probes_leave_nothing_behind_also_when_interrupted(site):
     assert (state["frameworks"], len(state["completed_frameworks"])) == ([], 1)
 
 
+def test_an_agent_with_gpus_is_probed_too(site):
+    site.start_agent(resources="cpus:2;mem:512;disk:1024;gpus:1")
+    assert site.state()["slaves"][0]["resources"]["gpus"] == 1
+    assert probe(site) == AgentProbe("h1", ProbeVerdict.PASSED)
+
+
 def test_a_port_that_cannot_be_reached_fails_the_probe(site):
     class Blocked(LoopbackRoute):
         def try_connections(self, source, targets):
