@@ -33,8 +33,7 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
     if custom_keys := tls.find_operator_settings(cluster):
         return (
             f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(custom_keys)}",
-            "make sure that your settings encrypt the connections "
-            "(see `mesosctl explain docs/security.md#zookeeper`)",
+            "make sure that your settings encrypt the connections (see `mesosctl explain docs/security.md#zookeeper`)",
         )
     if version := tls.find_too_old_version(cluster, facts):
         return (

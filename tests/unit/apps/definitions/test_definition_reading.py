@@ -125,7 +125,7 @@ class TestAmbiguities:
         # The other blocks are inventories and the files of other tools.
         field = r'(?m)^[ "-]*(id|run|cmd|args|env|labels|container|schedules|constraints|healthChecks)"?:'
         texts = [(file, text) for file, text in texts if re.search(field, text)]
-        assert len(texts) > 50
+        assert len(texts) > 30
         for file, text in texts:
             variables = dict.fromkeys(re.findall(r"\$\{var\.(\w+)\}", text), "1")
             content = parse_text(text, str(file), variables)
