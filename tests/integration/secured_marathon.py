@@ -16,7 +16,7 @@ from tests.helpers.logs import assert_no_traceback
 from tests.integration.marathon import Answer, Marathon
 from tests.integration.secured_site import ACLS, SECRET, Secure, headers
 
-_PEOPLE = (LoginEntry("guest", "read"), LoginEntry("ci", "deploy", ("/store",)))
+_PEOPLE = (LoginEntry("guest", "read"), LoginEntry("ci", "deploy", ("/store",)), LoginEntry("prom", "metrics"))
 
 
 class _Mesos(Secure):
@@ -63,7 +63,10 @@ def _write_logins(path: Path, *logins: LoginEntry) -> Path:
 
 @contextmanager
 def secured_marathon(folder: Path, *, master_logins: bool = True) -> Iterator[SecuredMarathon]:
-    """`ops` may do everything; `guest` may read. `ci` deploys to /store. Only Marathon knows `visitor`."""
+    """`ops` may do everything; `guest` may read. `ci` deploys to /store. Only Marathon knows `visitor`.
+
+    `prom` may only fetch metrics.
+    """
     folder.chmod(0o755)
     programs = _Mesos(folder) if master_logins else Secure(folder)
     marathon = SecuredMarathon(programs)

@@ -23,6 +23,8 @@ from mesosctl.runtime.authorization import ANYTHING, Permit
 from mesosctl.runtime.http import delegation
 from mesosctl.runtime.http.answers import text_response
 from mesosctl.runtime.http.audit import amend_audit_entry, set_audit_user
+from mesosctl.runtime.http.browser_logins import answer_logout, answer_with_login, asks_for_login, is_logout
+from mesosctl.runtime.http.browsers import is_browser
 from mesosctl.runtime.http.connections import lift_connection_limits
 from mesosctl.runtime.http.logins import Logins, set_login
 from mesosctl.runtime.http.public import PUBLIC
@@ -132,6 +134,8 @@ class Authentication:
         self._logins = logins
         self._acls = acls
         self._tokens = tokens
+        self._browser_challenge = f'Basic realm="mesos-{program}-{Realm.READ.value}"'
+        """The challenge for browsers in all realms. They keep a password for each realm, and a logout removes one."""
         self.by_connection: Callable[[web.Request], Principal | None] = lambda request: None
         """A function that identifies an executor by its TCP connection. It is used if a request has no valid token."""
         self.delegation_key: str | None = None
@@ -147,6 +151,11 @@ class Authentication:
 
         @web.middleware
         async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:
+            if is_logout(request):
+                return answer_logout(request, self._browser_challenge)
+            if asks_for_login(request):
+                return await self._show_login(request)
+
             route = request.match_info.route
             # No route matches, so the handler answers 404 or 405.
             if route.resource is None:
@@ -184,6 +193,13 @@ class Authentication:
             return await handler(request)
 
         return authenticate
+
+    async def _show_login(self, request: web.Request) -> web.Response:
+        """Tell the web UI who is logged in, after asking for a password if reading needs one."""
+        login = await self._logins.authenticate(request)
+        if login is None and Realm.READ in self.required:
+            return self._make_challenge(request, request.path, Realm.READ)
+        return answer_with_login(login)
 
     async def _identify_caller(self, request: web.Request, path: str, realm: Realm) -> Principal | None:
         """Return the user or executor that sent a request, or None if the request has no valid credentials."""
@@ -229,6 +245,8 @@ class Authentication:
         if self._tokens and path in _EXECUTOR_PATHS:
             schemes.append(self._tokens.scheme)
         challenge = ", ".join(f'{scheme} realm="mesos-{self._program}-{realm.value}"' for scheme in schemes)
+        if "Basic" in schemes and is_browser(request):
+            challenge = self._browser_challenge
         return text_response(401, "401 Unauthorized.", {hdrs.WWW_AUTHENTICATE: challenge})
 
     def _check_endpoint_acl(self, path: str, permit: Permit) -> None:

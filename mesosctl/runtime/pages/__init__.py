@@ -7,16 +7,22 @@ enforce both rules.
 
 from __future__ import annotations
 
+import hashlib
+import html
+import json
+from base64 import b64encode
+from collections.abc import Mapping
 from pathlib import Path
+from string import Template
 
 from aiohttp import hdrs, web
 
 from mesosctl import __version__
 
 FILES = Path(__file__).parent / "files"
+_POLICY = "Content-Security-Policy"
 _HEADERS = {
-    "Content-Security-Policy": "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none';"
-    " frame-ancestors 'none'",
+    _POLICY: "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     "X-Content-Type-Options": "nosniff",
     hdrs.CACHE_CONTROL: "no-cache",
 }
@@ -46,3 +52,26 @@ def page_routes(name: str, base: str = "") -> list[web.RouteDef]:
         return web.FileResponse(path, headers=_HEADERS)
 
     return [web.get(f"{base}/", serve_page), web.get(f"{base}/page/{_ASSET_PATTERN}", serve_asset)]
+
+
+def make_refusal_page(status: int, login: object, headers: Mapping[str, str]) -> web.Response:
+    """Return the page that tells why Marathon refuses its web UI, and offers to log in again.
+
+    `login` describes the user's account, and is None without a valid password. This user may not fetch any file, so the
+    page contains its style and its script.
+    """
+    style = (FILES / "style.css").read_text(encoding="utf-8")
+    script = (FILES / "account.js").read_text(
+        encoding="utf-8"
+    ) + "showRefusal(JSON.parse(document.body.dataset.login));"
+    template = Template((FILES / "refusal.html").read_text(encoding="utf-8"))
+    text = template.substitute(style=style, script=script, login=html.escape(json.dumps(login)))
+
+    policy = f"{_HEADERS[_POLICY]}; style-src {_hash_for_policy(style)}; script-src {_hash_for_policy(script)}"
+    return web.Response(
+        status=status, text=text, content_type="text/html", headers={**_HEADERS, _POLICY: policy, **headers}
+    )
+
+
+def _hash_for_policy(text: str) -> str:
+    return f"'sha256-{b64encode(hashlib.sha256(text.encode()).digest()).decode()}'"

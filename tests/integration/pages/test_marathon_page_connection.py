@@ -1,12 +1,14 @@
 """How Marathon's page stays up to date, and what it says when it cannot."""
 
 import base64
+import signal
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from playwright.sync_api import HttpCredentials, Page, expect
+from playwright.sync_api import Page, expect
 
-from tests.integration.browser import watched
+from tests.integration.browser import WAIT_MS, PasswordPrompt, watched
 from tests.integration.marathon import Marathon
 from tests.integration.marathon_page import (
     SLEEP,
@@ -21,6 +23,8 @@ from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
 
 __all__ = ["marathon", "page", "programs"]  # fixtures
+
+BASIC = "Basic " + base64.b64encode(b"ops:secret").decode()
 
 
 def test_an_update_waits_until_text_is_no_longer_selected(page: Page, marathon: Marathon) -> None:
@@ -111,38 +115,59 @@ def test_a_refused_event_stream_is_asked_for_less_and_less(page: Page, marathon:
     expect(page.get_by_text("Live")).to_be_visible()
 
 
-def test_one_that_does_not_lead_shows_the_same_to_who_has_a_password(
-    browser_page: Page, programs: Programs, zookeeper: ZooKeeper
-) -> None:
+@pytest.fixture
+def two_marathons(programs: Programs, zookeeper: ZooKeeper) -> Iterator[tuple[Marathon, Marathon]]:
+    """A leader and a Marathon that does not lead. Both ask for a password."""
     store = zookeeper.url("marathon-page")
     master = f"127.0.0.1:{programs.master_port}"
-    two = [Marathon(programs.folder, master, store, session_seconds=30) for _ in range(2)]
-    credentials: HttpCredentials = {"username": "ops", "password": "secret"}
-    basic = "Basic " + base64.b64encode(b"ops:secret").decode()
+    leader, other = (Marathon(programs.folder, master, store, session_seconds=30) for _ in range(2))
     try:
-        for each in two:
+        for each in (leader, other):
             each.start("--http_credentials", "ops:secret")
-            each.until(lambda each=each: each.get("/v2/apps", Authorization=basic).status == 200)
-        leader, other = sorted(
-            two, key=lambda each: each.get("/v2/leader", Authorization=basic).json["leader"] != each.address
-        )
-        assert other.get("/ui/").status == 401
-        browser = browser_page.context.browser
-        assert browser
-        page = browser.new_page(http_credentials=credentials)
+            each.until(lambda each=each: each.get("/v2/apps", Authorization=BASIC).status == 200)
+        yield leader, other
+    finally:
+        leader.kill()
+        other.kill()
+
+
+def test_pages_work_without_the_lead_and_across_a_change_of_leader(
+    browser_page: Page, two_marathons: tuple[Marathon, Marathon]
+) -> None:
+    leader, other = two_marathons
+    assert other.get("/ui/").status == 401
+    browser = browser_page.context.browser
+    assert browser
+    with browser.new_context() as profile:
+        profile.set_default_timeout(WAIT_MS)
+        page, former = profile.new_page(), profile.new_page()
+        prompts = [PasswordPrompt(each, ("ops", "secret")) for each in (page, former)]
         with watched(page):
             page.goto(f"http://{other.address}/")
-            expect(page.get_by_text("Live (via the leader)")).to_be_visible()
+            expect(page.locator("#link")).to_have_text("Live (via the leader)")
             body = {"id": "/through", "instances": 0, **SLEEP}
-            assert leader.request("POST", "/v2/apps", body, Authorization=basic).status == 201
-            leader.until(lambda: leader.get("/v2/deployments", Authorization=basic).json == [])
+            assert leader.request("POST", "/v2/apps", body, Authorization=BASIC).status == 201
+            leader.until(lambda: leader.get("/v2/deployments", Authorization=BASIC).json == [])
             page.get_by_role("link", name="through").click()
             button(page, "Destroy").click()
             dialog(page).get_by_label("type /through").fill("/through")
         with watched(page, refusals=True):  # an update of the view may ask for the app that has just been destroyed
             page.keyboard.press("Enter")
             expect(page.get_by_text("No applications yet.")).to_be_visible()
-        page.close()
-    finally:
-        for each in two:
-            each.kill()
+
+        former.goto(f"http://{leader.address}/")
+        expect(former.locator("#link")).to_have_text("Live")
+        leader.kill(signal.SIGTERM)
+        expect(former.locator("#link")).to_have_text("Not connected")
+        leader.start("--http_credentials", "ops:secret")
+        expect(page.locator("#link")).to_have_text("Live")
+        expect(former.locator("#link")).to_have_text("Live (via the leader)")
+        assert other.request("POST", "/v2/apps", body | {"id": "/later"}, Authorization=BASIC).status == 201
+        for each in (page, former):
+            expect(each.get_by_role("link", name="later")).to_be_visible()
+            expect(each.locator("#alert")).to_be_hidden()
+        assert [prompt.count for prompt in prompts] == [1, 1]
+
+        button(former, "Log out").click()
+        button(former, "Log in").click()
+        expect(former.get_by_role("heading", name="You are not logged in")).to_be_visible()

@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urljoin
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -73,6 +73,7 @@ def test_overview_shows_the_resources_of_the_cluster(page: Page) -> None:
     expect(page.get_by_role("heading", name="paged", level=2)).to_be_visible()
     expect(page.locator("dl.cards > div", has_text="CPUs allocated")).to_contain_text("0.1 of 2")
     expect(page.locator("dl.cards > div", has_text="Running tasks").locator(".remark")).to_have_text("Starting: 0")
+    expect(page.locator("dl.cards")).to_contain_text("Tasks ended under this leader")
     expect(page.locator("main")).to_contain_text(f"mesosctl {__version__} (compatible with Mesos 1.")
     expect(page.locator("tbody tr")).to_contain_text([TASK])
     expect(page.locator("tbody tr", has_text=TASK).locator("td.number")).to_have_text(["0.1", "32 MiB"])
@@ -127,6 +128,38 @@ def test_a_filter_keeps_the_focus_while_the_view_changes(page: Page, programs: P
     assert [task["id"] for task in found] == ["filler-3"]
     page.reload()
     expect(page.locator("tbody tr")).to_have_count(1)
+
+
+def test_the_filter_of_the_overview_searches_all_tasks(page: Page, programs: Programs) -> None:
+    (oldest,) = page.request.get(urljoin(page.url, "/tasks?limit=1&order=asc")).json()["tasks"]
+    newer = [oldest | {"id": f"newer-{number}", "name": "newer"} for number in range(31)]
+    page.route(re.compile(r"/tasks\?limit=\d+(&search=)?$"), lambda route: route.fulfill(json={"tasks": newer}))
+    page.reload()
+    expect(page.locator("main")).to_contain_text("Only the 30 newest are shown.")
+    page.get_by_role("searchbox").fill(oldest["id"])
+    expect(page.locator("td[data-title=Task]")).to_have_text([oldest["id"]])
+    page.get_by_role("searchbox").fill("")
+    expect(page.locator("tbody tr")).to_have_count(30)
+    expect(page.get_by_role("searchbox")).to_be_focused()
+    page.unroute_all()
+
+
+def test_an_outage_stays_in_view(browser_page: Page, programs: Programs) -> None:
+    browser_page.set_viewport_size({"width": 400, "height": 400})
+    browser_page.goto("about:blank")
+    browser_page.goto(f"http://127.0.0.1:{programs.master_port}/#/tasks")
+    browser_page.locator("tbody tr").last.scroll_into_view_if_needed()
+    browser_page.route("**/tasks?*", lambda route: route.abort())
+    browser_page.get_by_role("heading", name="Tasks").dispatch_event("visibilitychange", {"bubbles": True})
+    expect(browser_page.get_by_role("alert")).to_contain_text("is not responding")
+    expect(browser_page.get_by_role("alert")).to_be_in_viewport(ratio=1)
+    expect(browser_page.get_by_role("banner")).not_to_be_in_viewport()
+    browser_page.unroute("**/tasks?*")
+
+
+def test_a_server_without_logins_offers_no_logout(page: Page) -> None:
+    expect(page.locator("tbody tr").first).to_be_visible()
+    expect(page.get_by_role("button", name="Log out")).to_have_count(0)
 
 
 def test_the_keyboard_reaches_everything(page: Page) -> None:
@@ -187,8 +220,10 @@ def test_missing_agents_and_pages_are_reported(browser_page: Page, programs: Pro
     browser_page.goto("about:blank")
     browser_page.goto(f"http://127.0.0.1:{programs.master_port}/#/agents/nobody")
     expect(browser_page.get_by_role("alert")).to_contain_text("No agent nobody")
-    browser_page.goto(f"http://127.0.0.1:{programs.master_port}/#/nowhere")
-    expect(browser_page.locator("main")).to_contain_text("Page not found")
+    for path in ("agents/%E0", "nowhere"):
+        browser_page.goto(f"http://127.0.0.1:{programs.master_port}/#/{path}")
+        expect(browser_page.locator("main")).to_contain_text("Page not found")
+        expect(browser_page.get_by_role("alert")).to_have_count(0)
 
 
 def test_the_page_follows_a_change_of_leader(browser_page: Page, programs: Programs) -> None:
@@ -199,7 +234,8 @@ def test_the_page_follows_a_change_of_leader(browser_page: Page, programs: Progr
     class Former(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             if leads:
-                with urlopen(f"http://{leader}{self.path}") as answer:
+                own = {name: value for name, value in self.headers.items() if name.startswith("X-")}
+                with urlopen(Request(f"http://{leader}{self.path}", headers=own)) as answer:
                     status, headers, body = 200, dict(answer.headers), answer.read()
             else:
                 status, headers, body = 307, {"Location": f"//{leader}{self.path}"}, b""

@@ -1,15 +1,18 @@
-"""The pages of a secured cluster in Debian's Chromium: every link works, and buttons follow the login's rights."""
+"""The pages of a secured cluster in Debian's Chromium: links, logins and logouts, all over TLS."""
 
 import re
+from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
-from playwright.sync_api import Page, expect
+from playwright.sync_api import BrowserContext, Page, expect
 
-from tests.integration.browser import watched
+from tests.integration.browser import WAIT_MS, PasswordPrompt, watched
+from tests.integration.marathon_page import button
 from tests.integration.secured_marathon import SecuredMarathon, secured_marathon
-from tests.integration.secured_site import SECRET
+from tests.integration.secured_site import SECRET, headers
 
 SMALL = {"cpus": 0.05, "mem": 32}
 TALK = "echo out; echo err >&2"
@@ -87,6 +90,136 @@ def test_a_login_is_offered_only_what_it_may_do(
     assert offering == changeable
 
 
+@pytest.fixture
+def profile(browser_page: Page) -> Iterator[BrowserContext]:
+    """A browser that remembers no password yet."""
+    browser = browser_page.context.browser
+    assert browser
+    with browser.new_context(ignore_https_errors=True) as context:
+        context.set_default_timeout(WAIT_MS)
+        yield context
+
+
+def account(name: str) -> tuple[str, str]:
+    return name, SECRET + name
+
+
+def url_of(marathon: SecuredMarathon, server: str) -> str:
+    ports = {"marathon": marathon.port, "master": marathon.programs.master_port, "agent": marathon.programs.agent_port}
+    return f"https://127.0.0.1:{ports[server]}/"
+
+
+def fetch_status(page: Page, url: str) -> int:
+    return int(page.evaluate("url => fetch(url, { cache: 'no-store' }).then((answer) => answer.status)", url))
+
+
+@pytest.mark.parametrize(
+    ("server", "data"), [("marathon", "v2/apps"), ("master", "state"), ("agent", "state")], ids=lambda name: name
+)
+def test_a_logout_ends_access_in_all_tabs(
+    profile: BrowserContext, marathon: SecuredMarathon, server: str, data: str
+) -> None:
+    url = url_of(marathon, server)
+    page, second = profile.new_page(), profile.new_page()
+    prompt, second_prompt = PasswordPrompt(page, account("ops")), PasswordPrompt(second)
+    # On a master or an agent, this first login is for another realm than the web UI's.
+    page.goto(f"{url}system/routes")
+    for tab in (page, second):
+        tab.goto(url)
+        expect(tab.locator("#login")).to_have_text("ops admin")
+        expect(tab.locator("tbody tr").first).to_be_visible()
+
+    button(page, "Log out").click()
+    for tab in (page, second):
+        expect(tab.get_by_role("heading", name="You have logged out")).to_be_visible()
+        expect(tab.locator("table")).to_have_count(0)
+    assert (prompt.count, second_prompt.count) == (1, 0)
+    assert [fetch_status(second, url + path) for path in ("system/routes", data)] == [401, 401]
+    second.reload()
+    expect(second.get_by_role("heading", name="You are not logged in")).to_be_visible()
+
+    prompt.answers.append(account("guest"))
+    button(page, "Log in").click()
+    expect(page.locator("#login strong")).to_have_text("guest")
+    expect(page.locator("tbody tr").first).to_be_visible()
+    assert prompt.count == 2
+
+
+@pytest.mark.parametrize("server", ["marathon", "master", "agent"])
+def test_a_wrong_password_is_explained(profile: BrowserContext, marathon: SecuredMarathon, server: str) -> None:
+    page = profile.new_page()
+    prompt = PasswordPrompt(page, ("ops", "wrong"))
+    page.goto(url_of(marathon, server))
+    expect(page.locator("main")).to_contain_text("The user name or password was wrong")
+    prompt.answers.append(account("ops"))
+    button(page, "Try again").click()
+    expect(page.locator("#login")).to_have_text("ops admin")
+    assert prompt.count == 3
+
+
+@pytest.mark.parametrize("server", ["marathon", "master"])
+def test_an_account_for_metrics_is_told_to_use_another(
+    profile: BrowserContext, marathon: SecuredMarathon, server: str
+) -> None:
+    page = profile.new_page()
+    PasswordPrompt(page, account("prom"), account("guest"))
+    page.goto(url_of(marathon, server))
+    expect(page.locator("main")).to_contain_text("“prom” is an account of the kind metrics")
+    button(page, "Log in as another user").click()
+    expect(page.locator("#login strong")).to_have_text("guest")
+
+
+def test_a_logout_closes_the_event_stream_and_admits_a_failure(
+    profile: BrowserContext, marathon: SecuredMarathon
+) -> None:
+    page = profile.new_page()
+    page.add_init_script("EventSource = class extends EventSource { constructor(url) { window.stream = super(url) } }")
+    PasswordPrompt(page, account("ops"))
+    page.goto(marathon.url)
+    expect(page.locator("#link")).to_have_text("Live")
+    profile.set_offline(True)
+    button(page, "Log out").click()
+    expect(page.get_by_role("heading", name="You are still logged in")).to_be_visible()
+    profile.set_offline(False)
+    button(page, "Log out").click()
+    expect(page.get_by_role("heading", name="You have logged out")).to_be_visible()
+    assert page.evaluate("stream.readyState === EventSource.CLOSED")
+
+
+@pytest.mark.parametrize("server", ["master", "agent"])
+def test_a_download_uses_the_login(profile: BrowserContext, marathon: SecuredMarathon, server: str) -> None:
+    page = profile.new_page()
+    prompt = PasswordPrompt(page, account("ops"))
+    page.goto(url_of(marathon, server))
+    page.get_by_role("link", name="Sandbox of store_web").click()
+    with page.expect_download() as download:
+        page.get_by_role("link", name="Download stdout").click()
+    assert "out\n" in Path(download.value.path()).read_text()
+    assert prompt.count == 1
+
+
+def test_other_clients_get_the_usual_refusals_and_the_placeholder_opens_nothing(marathon: SecuredMarathon) -> None:
+    placeholder = "Basic " + b64encode(b"logged-out:logged-out").decode()
+    for path in ("/ui/", "/v2/apps"):
+        refusal = marathon.get(path, Authorization=placeholder, Accept="text/html")
+        assert (refusal.status, refusal.json) == (401, {"message": "Invalid username or password."})
+    logout = marathon.get("/v2/apps", Authorization=placeholder, **{"X-Mesosctl-Login": "forget"})
+    assert (logout.status, logout.body) == (204, b"")
+    assert marathon.get("/ui/", **headers("prom")).json["message"] == "Login 'prom' (metrics) may not GET /ui/"
+    programs = marathon.programs
+    assert programs.ask(programs.master_port, "/quota", None)[:2] == (401, 'Basic realm="mesos-master-readwrite"')
+
+
+def test_the_rows_of_an_agent_include_the_executor_of_a_pod(browser_page: Page, marathon: SecuredMarathon) -> None:
+    with logged_in(browser_page, "ops") as page:
+        visit(page, f"{url_of(marathon, 'master')}#/agents")
+        page.locator("tbody a").click()
+        tasks = page.get_by_role("region", name="tasks")
+        expect(tasks.get_by_role("row").filter(has_text="(executor)")).to_have_count(1)
+        cpus = sum(float(text) for text in tasks.locator("td[data-title=CPUs]").all_inner_texts())
+        expect(page.locator("dl.cards > div", has_text="CPUs allocated")).to_contain_text(f"{cpus:.2g} of 2")
+
+
 def test_a_lost_master_is_announced(browser_page: Page, marathon: SecuredMarathon) -> None:
     with logged_in(browser_page, "ops") as page:
         visit(page, f"{marathon.url}/ui/#/activity")
@@ -97,3 +230,5 @@ def test_a_lost_master_is_announced(browser_page: Page, marathon: SecuredMaratho
         marathon.programs.kill("master")
         expect(page.get_by_role("alert")).to_contain_text("has no Mesos master")
         expect(page.get_by_text("Marathon lost its connection to the master").first).to_be_visible()
+        page.goto(url_of(marathon, "agent"))
+        expect(page.get_by_role("alert")).to_contain_text("This agent has no connection to a master")

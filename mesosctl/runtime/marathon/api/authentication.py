@@ -16,8 +16,12 @@ from aiohttp.typedefs import Handler, Middleware
 
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.http.audit import amend_audit_entry
+from mesosctl.runtime.http.browser_logins import answer_logout, describe_login, is_logout
 from mesosctl.runtime.http.credentials import read_logins
 from mesosctl.runtime.http.logins import Logins, login_of
+from mesosctl.runtime.marathon.api.errors import ApiError
+from mesosctl.runtime.marathon.api.page import opens_web_ui
+from mesosctl.runtime.pages import make_refusal_page
 
 CLIENT_HEADER = "X-Marathon-Client"
 """The header with the client's signed address. `X-Forwarded-For` cannot be trusted, since any client can write it."""
@@ -36,7 +40,11 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
 
     @web.middleware
     async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if logins and is_logout(request):
+            return answer_logout(request, challenge[hdrs.WWW_AUTHENTICATE])
         if logins and not await logins.authenticate(request):
+            if opens_web_ui(request):
+                return make_refusal_page(401, None, challenge)
             return web.json_response({"message": "Invalid username or password."}, status=401, headers=challenge)
 
         # Choose the keys for signing the address. A key must be known to all Marathons, and ideally not to the caller.
@@ -61,7 +69,12 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
             address = request.remote or ""
 
         request[_SIGNED_ADDRESS] = _sign_address(address, keys[0])
-        return await handler(request)
+        try:
+            return await handler(request)
+        except ApiError as error:
+            if error.status == 403 and login and opens_web_ui(request):
+                return make_refusal_page(403, describe_login(login), {})
+            raise
 
     return authenticate
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from aiohttp import web
+from aiohttp import hdrs, web
 
+from mesosctl.runtime.http.browsers import is_browser
 from mesosctl.runtime.pages import page_routes
 
 PATH = "/ui"
@@ -26,6 +27,12 @@ def routes() -> list[web.RouteDef]:
         ),
         *page_routes("api", CONSOLE_PATH),
     ]
+
+
+def opens_web_ui(request: web.Request) -> bool:
+    """Return whether a person is opening the web UI in a browser, and would not want an error as JSON."""
+    wants_html = "text/html" in request.headers.get(hdrs.ACCEPT, "")
+    return request.path in ("/", PATH, f"{PATH}/") and wants_html and is_browser(request)
 
 
 def _make_redirect_handler(target: str) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:

@@ -1,8 +1,9 @@
 // The page of the leading master: agents, frameworks, tasks, offers, roles, maintenance, sandboxes and logs.
 
 import { agentFacts, agentTasks } from "./executors.js";
+import { checkLogin } from "./login.js";
 import { filesView } from "./sandbox.js";
-import { ago, App, call, cards, facts, get, h, megabytes, meter, number, span, state, table } from "./ui.js";
+import { address, ago, App, call, cards, facts, get, h, megabytes, meter, number, span, state, table } from "./ui.js";
 import { MESOSCTL_VERSION } from "./version.js";
 
 const to = (path, ...parts) => `#${path}${parts.map((part) => `/${encodeURIComponent(part)}`).join("")}`;
@@ -52,14 +53,18 @@ const remark = (...content) => h("small", { class: "remark" }, ...content);
 /** The content of a card for a resource. Mesos calls an amount "used" once a task has it, whether or not the task uses it. */
 const allocation = (name, allocated, total, show) => [`${show(allocated)} `, h("small", {}, `of ${show(total)}`), meter(allocated, total, `${name} allocated`)];
 
+const NEWEST_TASKS = 30;
+
 const overview = {
-  async load() {
+  parameters: ["tasks"],
+  async load(app) {
+    const search = app.parameters.get("tasks") ?? "";
     const [metrics, summary, title, version, tasks] = await Promise.all([
-      get("metrics/snapshot"), loadSummary(), cluster(), get("version"), get("tasks", { limit: 30 }),
+      get("metrics/snapshot"), loadSummary(), cluster(), get("version"), get("tasks", { limit: NEWEST_TASKS + 1, search }),
     ]);
     delete metrics["master/uptime_secs"];
     const shown = Object.fromEntries(Object.entries(metrics).filter(([name]) => name.startsWith("master/")));
-    return { metrics: shown, summary, title, version: version.version, tasks: tasks.tasks, names: names(summary) };
+    return { metrics: shown, summary, title, version: version.version, search, tasks: tasks.tasks, names: names(summary) };
   },
   draw(app, data) {
     const metric = (name) => data.metrics[`master/${name}`] ?? 0;
@@ -76,10 +81,11 @@ const overview = {
         ["Memory allocated", ...allocated("mem", megabytes)],
         ["Disk allocated", ...allocated("disk", megabytes)],
         metric("gpus_total") ? ["GPUs allocated", ...allocated("gpus", number)] : null,
-        ["Ended tasks", number(ENDED.reduce((sum, each) => sum + metric(`tasks_${each}`), 0)), remark(ENDED.filter((each) => metric(`tasks_${each}`)).map((each) => `${number(metric(`tasks_${each}`))} ${each}`).join(", "))],
+        ["Tasks ended under this leader", number(ENDED.reduce((sum, each) => sum + metric(`tasks_${each}`), 0)), remark(ENDED.filter((each) => metric(`tasks_${each}`)).map((each) => `${number(metric(`tasks_${each}`))} ${each}`).join(", "))],
       ]),
       h("h3", {}, "Newest tasks"),
-      taskTable(app, data.tasks, data.names, "No tasks yet."),
+      taskTable(app, data.tasks.slice(0, NEWEST_TASKS), data.names, "No tasks yet."),
+      data.tasks.length > NEWEST_TASKS ? h("p", { class: "quiet" }, `Only the ${NEWEST_TASKS} newest are shown. `, h("a", { href: address("#/tasks", data.search ? { tasks: data.search } : {}) }, "Show all")) : null,
     ];
   },
 };
@@ -351,9 +357,11 @@ const app = new App([
   ["/log", filesView(() => "files", () => "Master log")],
 ]);
 app.site = `Mesos ${location.hostname}`;
-cluster().then((name) => {
-  if (name) document.querySelector("#cluster").textContent = app.site = name;
-});
-// Some pages need no summary, but their menu does. The page itself reports a master that does not answer.
-loadSummary().catch(() => {});
-app.start();
+if (await checkLogin(app)) {
+  cluster().then((name) => {
+    if (name) document.querySelector("#cluster").textContent = app.site = name;
+  });
+  // Some pages need no summary, but their menu does. The page itself reports a master that does not answer.
+  loadSummary().catch(() => {});
+  app.start();
+}

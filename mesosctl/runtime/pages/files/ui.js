@@ -1,6 +1,8 @@
 // Shared parts of the pages: elements, requests, formatting, and views that update themselves.
 // All text goes in as text nodes, because any user can name tasks and files.
 
+import { closed } from "./account.js";
+
 /** An element: attributes (functions are listeners), then children (nodes, texts, lists; null is left out). */
 export function h(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
@@ -31,11 +33,15 @@ class Lost extends Error {}
 /** The server does not respond. It may soon. */
 class Unreachable extends Lost {}
 
+/** The server, or a proxy in front of it, wants a login. */
+export class Unauthorized extends Lost {}
+
 /** How long to wait for a server to begin its answer. */
 const READ_LIMIT_MS = 20_000;
 const CHANGE_LIMIT_MS = 60_000;
 
 async function limited(url, options, milliseconds) {
+  if (closed) throw new Lost("You have logged out.");
   const controller = new AbortController();
   const timer = setTimeout(() => controller.abort(), milliseconds);
   try {
@@ -65,7 +71,7 @@ export async function reach(url, options = {}) {
   }
   // Servers of this project never answer requests in HTML: a proxy in front of them does.
   const proxy = response.headers.get("Content-Type")?.startsWith("text/html");
-  if ((proxy && response.ok) || (response.status === 401 && !url.startsWith("page/"))) throw new Lost("Your session has ended. Reload this page to log in.");
+  if ((proxy && response.ok) || (response.status === 401 && !url.startsWith("page/"))) throw new Unauthorized("Your session has ended. Reload this page to log in.");
   if (proxy) throw new Unreachable(`${location.host} responded with ${response.status} ${response.statusText}.`);
   return response;
 }
@@ -185,8 +191,9 @@ export function table(app, name, columns, rows, { text = null, empty = "None.", 
   const { filter, order, found, last, page, shown } = selected(app, name, columns, rows, text, firstOrder);
   const turn = (step, label) =>
     h("button", { type: "button", "data-key": `${name}${step}`, disabled: page + step < 0 || page + step > last, click: () => app.set(`${name}-page`, page + step) }, label);
+  const isTyping = document.activeElement?.dataset.key === `filter-${name}`;
   const tools = h("div", { class: "tools" },
-    text && (filter || rows.length > 5) ? h("input", { type: "search", placeholder: "Filter", "aria-label": `Filter ${name}`, "data-key": `filter-${name}`, value: filter, input: (event) => app.set(name, event.target.value) }) : null,
+    text && (filter || isTyping || rows.length > 5) ? h("input", { type: "search", placeholder: "Filter", "aria-label": `Filter ${name}`, "data-key": `filter-${name}`, value: filter, input: (event) => app.set(name, event.target.value) }) : null,
     last ? [turn(-1, "Previous"), turn(1, "Next"), h("span", { class: "quiet" }, `${page * PAGE + 1} to ${page * PAGE + shown.length} of ${number(found.length)}`)] : null);
   const head = ([title, , kind, key]) => {
     const way = key && order.replace(/^-/, "") === title ? (order.startsWith("-") ? "descending" : "ascending") : null;
@@ -201,6 +208,16 @@ export function table(app, name, columns, rows, { text = null, empty = "None.", 
         h("thead", {}, h("tr", {}, columns.map((column) => (column[0] ? head(column) : h("td"))))),
         h("tbody", {}, shown.map((row) => h("tr", {}, columns.map(([title, cell, kind]) => h("td", { class: kind, "data-title": typeof title === "string" ? title : null }, cell(row)))))))),
   ];
+}
+
+/** The groups of a route's match, decoded. Null if there is no match, or if a group is not valid percent-encoding. */
+function matchRoute(pattern, path) {
+  const match = path.match(new RegExp(`^${pattern}$`));
+  try {
+    return match && match.slice(1).map(decodeURIComponent);
+  } catch {
+    return null;
+  }
 }
 
 /** Makes `nodes` the children of an element. Those that already are stay attached, and so keep their scroll position. */
@@ -293,16 +310,19 @@ export class App {
       else link.removeAttribute("aria-current");
     }
     for (const [pattern, view] of this.routes) {
-      const match = this.path.match(new RegExp(`^${pattern}$`));
-      if (match) {
+      const groups = matchRoute(pattern, this.path);
+      if (groups) {
         this.view = view;
-        this.groups = match.slice(1).map(decodeURIComponent);
+        this.groups = groups;
         this.main.replaceChildren(h("p", { class: "quiet" }, "Loading…"));
         this.refresh(this.round);
         return;
       }
     }
     this.view = null;
+    // The answer to a load that is under way belongs to the previous view.
+    this.loads += 1;
+    this.complain("");
     this.main.replaceChildren(h("p", {}, "Page not found. ", h("a", { href: "#/" }, "Back to the overview")));
   }
 
@@ -312,7 +332,7 @@ export class App {
 
   async refresh(round) {
     clearTimeout(this.timer);
-    if (round !== this.round || !this.view || document.hidden) return;
+    if (round !== this.round || !this.view || document.hidden || closed) return;
     const load = ++this.loads;
     try {
       const data = await this.load();
@@ -331,7 +351,7 @@ export class App {
     } catch (error) {
       if (load !== this.loads) return;
       this.lost = error instanceof Lost;
-      this.complain(error instanceof Unreachable ? `${error.message} Retrying.` : error.message);
+      this.report(error);
       if (this.seen === undefined) this.main.replaceChildren();
     }
     const busy = this.seen !== undefined && this.view.busy?.(this.data);
@@ -368,6 +388,11 @@ export class App {
     document.title = [title, this.site === title ? "" : this.site].filter(Boolean).join(" · ");
     if (this.top !== null) scrollTo(0, this.top);
     this.top = null;
+  }
+
+  /** Show the error of a request that will be repeated. */
+  report(error) {
+    this.complain(error instanceof Unreachable ? `${error.message} Retrying.` : error.message);
   }
 
   complain(message) {

@@ -1,6 +1,6 @@
 // Who is logged in, and which buttons that login gets. Marathon checks the rights itself.
 
-import { h } from "../ui.js";
+import { showLogin } from "../account.js";
 import { below, read } from "./api.js";
 
 /** Null if Marathon asks for no login; undefined until it is known. */
@@ -10,11 +10,7 @@ let login;
 export async function loadLogin() {
   if (login !== undefined) return;
   ({ login } = await read("v2/login"));
-  if (!login) return;
-  const rights = login.kind === "deploy" ? `deploys to ${login.groups.join(", ")}` : login.kind === "read" ? "read-only" : login.kind;
-  const place = document.querySelector("#login");
-  place.replaceChildren(h("strong", {}, login.name), " ", h("small", {}, rights));
-  place.hidden = false;
+  if (login) showLogin(login);
 }
 
 /** Whether the login may change an app, a pod or a group. */
