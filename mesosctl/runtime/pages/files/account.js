@@ -71,7 +71,9 @@ export function showLogin({ name, kind, groups }) {
 /** Says why the page is refused: to a `login` without the rights, or to someone who is not logged in (null). */
 export function showRefusal(login) {
   if (!login) {
-    close("You are not logged in", "The user name or password was wrong, or you cancelled the login.", logInButton("Try again"));
+    // After a few cancelled prompts, Firefox shows the next only if the user, and not a script, reloads the page.
+    const text = "The user name or password was wrong, or you cancelled the login. If the browser does not ask again, press its reload button.";
+    close("You are not logged in", text, logInButton("Try again"));
     return;
   }
   const text = `“${login.name}” is an account of the kind ${login.kind}. The web UI needs one of the kind read, deploy or admin.`;
