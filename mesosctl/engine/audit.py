@@ -29,6 +29,7 @@ from mesosctl.model.report import Report, Status
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.settings.mask import HIDDEN
+from mesosctl.support import user_files
 
 UNKNOWN = "unknown"
 """The result that is shown for a run from another machine. The hosts record a run's changes, but not its result."""
@@ -110,11 +111,13 @@ def read_runs(cluster: Cluster) -> Iterator[dict[str, Any]]:
     """
     path = ClusterState(cluster.state_dir).audit
     runs: dict[str, dict[str, Any]] = {}
-    for line in path.read_text().splitlines() if path.exists() else ():
+    for line in user_files.read_lines(path, user_files.LOG_LINE) if path.exists() else ():
         try:
             record = json.loads(line)
-        except ValueError:
-            # A machine that lost power may have left an incomplete last line.
+        except ValueError, RecursionError:
+            record = None
+        # A machine that lost power may have left a damaged line.
+        if not isinstance(record, dict) or not isinstance(record.get("run"), str):
             continue
         run = runs.setdefault(record["run"], {"result": "no end"})
         # The first part of an Ansible run fills the record, including "changes". Later parts are added to that record.

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from mesosctl.inventory.source import Source, read_file
+from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import EXTENDS, INVENTORY, NAME_KEYS
 from mesosctl.inventory.spec_lists import normalize_list_keys
 from mesosctl.settings import nodes
@@ -17,6 +17,7 @@ from mesosctl.settings.kinds import Kind, MapOf, Wrong, describe_node
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.section import Abbreviated, Overrides, Section, Variants
 from mesosctl.settings.yaml_parser import parse_yaml
+from mesosctl.support import user_files
 
 
 class SharedFiles:
@@ -69,12 +70,16 @@ class SharedFiles:
             return None
 
         chain = [self._path, *(source.path for source in self.sources)]
+        if len(chain) > user_files.MAX_DEPTH:
+            self._reader.error(link, f"more than {user_files.MAX_DEPTH} files extend each other")
+            return None
+
         path = locate_shared_file(link.text, chain[-1])
         self._reader.files[path.absolute()] = None
         try:
-            data = read_file(path)
-        except Wrong as wrong:
-            self._reader.error(link, f"{path} {wrong.message}", expected="a path relative to this file")
+            data = user_files.read_bytes(path, user_files.SETTINGS)
+        except user_files.UnreadableFile as error:
+            self._reader.error(link, f"{path} {error.what}", expected="a path relative to this file")
             return None
         if os.path.realpath(path) in map(os.path.realpath, chain):
             cycle = " → ".join(map(str, [*chain, path]))
@@ -87,12 +92,12 @@ class SharedFiles:
 
 def read_with_shared_files(path: Path) -> list[bytes]:
     """Return the contents of an inventory and of its shared files, as far as those can be read."""
-    reader, data = SettingsReader(path.parent), path.read_bytes()
+    reader, data = SettingsReader(path.parent), user_files.read_bytes(path, user_files.SETTINGS)
     shared = SharedFiles(path, reader)
     root = parse_yaml(Source(path, data, reader).text or "", reader.report_invalid_yaml)
     if isinstance(root, nodes.Mapping):
         shared.read_settings(root)
-    return [data, *(source.path.read_bytes() for source in shared.sources)]
+    return [data, *(user_files.read_bytes(source.path, user_files.SETTINGS) for source in shared.sources)]
 
 
 def locate_shared_file(link: str, extending_file: Path) -> Path:

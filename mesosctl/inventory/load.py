@@ -16,15 +16,15 @@ from mesosctl.inventory.checks import check_cluster
 from mesosctl.inventory.docker_settings import check_docker_settings
 from mesosctl.inventory.extends import SharedFiles, merge_settings
 from mesosctl.inventory.omissions import warn_of_omissions
-from mesosctl.inventory.source import Source, place_problems, read_file
+from mesosctl.inventory.source import Source, place_problems
 from mesosctl.inventory.spec import INVENTORY, find_key_path, find_ssh_key
 from mesosctl.model import EMPTY_MAPPING, DeclaredCluster, learned
 from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
-from mesosctl.settings.kinds import Wrong
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, RawProblem, SettingsReader
 from mesosctl.settings.yaml_parser import parse_yaml
+from mesosctl.support import user_files
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import find_invisible_characters
 
@@ -99,9 +99,9 @@ def read(
     applied are errors instead of warnings, and settings that were probably forgotten get a warning.
     """
     try:
-        data = read_file(path)
-    except Wrong as wrong:
-        message = f"the inventory {wrong.message}"
+        data = user_files.read_bytes(path, user_files.SETTINGS)
+    except user_files.UnreadableFile as error:
+        message = f"the inventory {error.what}"
         return Loaded(None, (InventoryProblem(severity=Severity.ERROR, file=path, line=0, column=0, message=message),))
 
     return read_bytes(

@@ -10,6 +10,7 @@ from mesosctl.inventory import edit
 from mesosctl.model import DeclaredCluster, folders
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState, read_lines_or_empty
+from mesosctl.support import user_files
 
 
 def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
@@ -33,7 +34,7 @@ def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
 
     with lock_state_folder(state):
         try:
-            data = cluster.path.read_bytes()
+            data = user_files.read_bytes(cluster.path, user_files.SETTINGS)
             name_in_file = edit.read_cluster_name(data)
             if name_in_file is None:
                 edit.write(cluster.path, edit.with_name(cluster.path, data, cluster.name))

@@ -10,6 +10,7 @@ from mesosctl.inventory import edit, proxy_edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Proxy, Secret
 from mesosctl.settings.references import LITERAL
+from mesosctl.support import user_files
 from mesosctl.support.frozen import frozen
 
 PASSWORD_VARIABLE = "PROXY_PASSWORD"
@@ -32,7 +33,7 @@ class ProxyCredentials:
 
     def write_to_inventory(self, cluster: Cluster) -> str:
         """Add the credentials to the inventory file if it lacks them. Return a note for the operator, or ""."""
-        before = cluster.path.read_bytes()
+        before = user_files.read_bytes(cluster.path, user_files.SETTINGS)
         after = self.add_to_text(cluster, before)
         if after == before:
             return ""

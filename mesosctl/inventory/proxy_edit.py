@@ -16,6 +16,7 @@ from mesosctl.model import ProxyUrl
 from mesosctl.model.proxy import PROXY
 from mesosctl.settings.proxy_syntax import LOCAL_HOSTS, parse_no_proxy_entry
 from mesosctl.settings.reader import KeyPath
+from mesosctl.support import user_files
 
 _SECTION = ("proxy",)
 _SCHEMES = ("http", "https", "ftp")
@@ -24,7 +25,7 @@ _SCHEMES = ("http", "https", "ftp")
 def with_proxy(path: Path, url: ProxyUrl) -> bytes:
     """Return the inventory with this URL as the proxy for every scheme. Credentials and other settings are kept."""
     with refusing_unsafe_edits(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
-        document = Document(path.read_bytes())
+        document = Document(user_files.read_bytes(path, user_files.SETTINGS))
         document = _with_shared_addresses(path, document)
         if not document.node(_SECTION):
             return document.with_key(_SECTION, str(url), _format_value(str(url)), line=document.end_line).data
@@ -88,7 +89,7 @@ def _with_shared_addresses(path: Path, document: Document, *, only_with_credenti
 def with_exceptions(path: Path, entries: Sequence[str]) -> bytes:
     """Return the inventory with further entries in `no_proxy`, in whichever form the file has that key."""
     with refusing_unsafe_edits(path, f"add {', '.join(entries)} to `no_proxy`"):
-        document = Document(path.read_bytes())
+        document = Document(user_files.read_bytes(path, user_files.SETTINGS))
         nested_keys = [(*_SECTION, spelling) for spelling in ("no_proxy", *PROXY.keys["no_proxy"].synonyms)]
         inherited = Inherited(path, document)
         merged = inherited.merge(document)
@@ -125,7 +126,7 @@ def without_proxy(path: Path) -> bytes:
     `no_proxy`, `tools` and `users` are kept. They describe the site, so they will also apply to its next proxy.
     """
     with refusing_unsafe_edits(path, "delete `proxy` from it"):
-        document = Document(path.read_bytes())
+        document = Document(user_files.read_bytes(path, user_files.SETTINGS))
         inherited = Inherited(path, document)
         if not _find_keys(inherited.merge(document), "no_proxy", "tools", "users"):
             document = document.without_key(_SECTION) if document.node(_SECTION) else document

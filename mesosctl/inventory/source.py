@@ -10,11 +10,9 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from mesosctl.settings.kinds import Wrong
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import RawProblem, SettingsReader
-from mesosctl.settings.yaml_parser import MAX_SIZE
 from mesosctl.support.text import NotUtf8Error, decode_text, normalize_invisible_characters
 
 LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
@@ -32,18 +30,6 @@ _URL_PASSWORD = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
 _URL_QUERY = r"""://[^\s?]*\?(?P<secret>[^\s"'}\]]+)"""
 _MASK = "***"
 _MAX_REPORTED_CHARACTERS = 10
-
-
-def read_file(path: Path) -> bytes:
-    """Return the content of an inventory file. Raise Wrong with a message that continues the file's name."""
-    try:
-        with path.open("rb") as file:
-            data = file.read(MAX_SIZE + 1)
-    except (OSError, ValueError) as error:
-        raise Wrong(f"cannot be read: {error.strerror if isinstance(error, OSError) else 'not a path'}") from None
-    if len(data) > MAX_SIZE:
-        raise Wrong(f"is larger than {MAX_SIZE // 1024 // 1024} MiB")
-    return data
 
 
 class Source:

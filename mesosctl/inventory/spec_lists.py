@@ -13,9 +13,9 @@ from mesosctl.model import Role
 from mesosctl.settings import host_entry, nodes
 from mesosctl.settings.fields import Key
 from mesosctl.settings.host_entry import SYNTAX, HostEntry, HostEntryKind
-from mesosctl.settings.host_range import MAX_HOSTS
 from mesosctl.settings.kinds import ListOf
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
+from mesosctl.support.user_files import MAX_HOSTS
 
 LISTS = {
     Role.MASTER: "masters",

@@ -9,6 +9,7 @@ import binascii
 import os
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 lazy import ipaddress
@@ -23,7 +24,8 @@ from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 from mesosctl.settings.references import register_file
 from mesosctl.settings.resource_names import find_intended_resource
 from mesosctl.settings.values import ProxyUrl
-from mesosctl.support.text import NotUtf8Error, read_text
+from mesosctl.support import user_files
+from mesosctl.support.file_structure import check_json_limits
 lazy from mesosctl.shared import client_tls
 lazy from mesosctl.shared.acls import parse_acls
 
@@ -341,23 +343,22 @@ class BundleFile(_File):
 class FileContent(_File):
     """Reads the file at the given path, and returns its content. `check` raises `Wrong` for invalid content."""
 
-    def __init__(self, expected: str, check: Callable[[str], object]) -> None:
+    def __init__(self, expected: str, limit: user_files.SizeLimit, check: Callable[[str], object]) -> None:
         self.expected = expected
+        self._limit = limit
         self._check = check
 
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         try:
-            content = read_text(file)
+            content = user_files.read_text(file, self._limit)
             self._check(content)
-        except OSError as error:
-            return reader.error(mark, f"{file} cannot be read: {error.strerror}")
-        except (ValueError, Wrong) as error:
+        except (user_files.UnreadableFile, ValueError, Wrong) as error:
             # If the file should contain PEM certificates, the user may have supplied the binary DER format by mistake.
             if "PEM" in self.expected and _is_der(file):
                 command = f"openssl x509 -inform der -in {shlex.quote(str(file))} -out certificate.pem"
                 return reader.error(mark, f"{file} is in DER format; convert it to PEM: {command}")
-            if isinstance(error, NotUtf8Error):
-                return reader.error(mark, f"{file} cannot be read: {error}", expected=self.expected)
+            if isinstance(error, user_files.UnreadableFile):
+                return reader.error(mark, f"{file} {error.what}", expected=self.expected if error.position else "")
             return reader.error(mark, f"{file} has invalid content", expected=self.expected)
         return content
 
@@ -377,13 +378,13 @@ class _AclFile(FileContent):
 
 def _is_der(file: Path) -> bool:
     """Whether a file begins like a binary certificate: with an ASN.1 sequence whose length takes two bytes."""
-    if not os.path.isfile(file):
-        return False
-    with file.open("rb") as opened:
-        return opened.read(2) == b"\x30\x82"
+    with suppress(user_files.UnreadableFile):
+        return os.path.isfile(file) and user_files.read_bytes(file, user_files.KEYS).startswith(b"\x30\x82")
+    return False
 
 
 def _check_json_object(content: str) -> None:
+    check_json_limits(content, "")
     if not isinstance(json.loads(content), dict):
         raise Wrong
 
@@ -399,7 +400,9 @@ def extract_certificates(content: str) -> str:
 
     Raises `Wrong` if there is no certificate, or if one is invalid.
     """
-    blocks = re.findall(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", content, re.DOTALL)
+    # Without the cut, each beginning after the last end would search the rest of the text.
+    end = "-----END CERTIFICATE-----"
+    blocks = re.findall(f"-----BEGIN CERTIFICATE-----.*?{end}", content.rpartition(end)[0] + end, re.DOTALL)
     if not blocks:
         raise Wrong
 
@@ -568,9 +571,9 @@ class AttributeValue(ScalarKind):
 PROXY_ADDRESS = ProxyAddressKind()
 FILE = FilePath()
 BUNDLE = BundleFile()
-ACLS = _AclFile("access control lists of Mesos, a JSON object", _check_json_object)
-AUTHORITIES = FileContent("certificates as PEM", extract_certificates)
-CERTIFICATES = FileContent("certificates as PEM", check_certificates)
+ACLS = _AclFile("access control lists of Mesos, a JSON object", user_files.SETTINGS, _check_json_object)
+AUTHORITIES = FileContent("certificates as PEM", user_files.KEYS, extract_certificates)
+CERTIFICATES = FileContent("certificates as PEM", user_files.KEYS, check_certificates)
 HOSTS_FILE = Text("a path on this machine, with {host} for the host's name", r".*\S.*")
 PRINCIPAL = Text("a principal, without `:`, spaces or quotes", r"[^\s:\"\\\\]+")
 ATTRIBUTE_VALUE = AttributeValue()

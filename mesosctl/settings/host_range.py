@@ -12,9 +12,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from mesosctl.settings.kinds import Wrong
-
-MAX_HOSTS = 10_000
-"""The largest number of hosts in a range or a list. Without a limit, a mistyped range could fill the memory."""
+from mesosctl.support.user_files import MAX_HOSTS
 
 NUMBER_RANGE = r"\[(?P<first>[0-9]{1,9})[:-](?P<last>[0-9]{1,9})\]"
 _IPV4 = r"(?:[0-9]{1,3}\.){3}[0-9]{1,3}"

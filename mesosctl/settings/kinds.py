@@ -16,6 +16,8 @@ from typing import Any
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import find_closest_match
 from mesosctl.settings.reader import ANY, INVALID, KeyPath, SettingsReader
+from mesosctl.support.file_structure import check_json_limits
+from mesosctl.support.user_files import LimitExceeded
 
 _TRUE = frozenset(("true", "yes", "on"))
 _FALSE = frozenset(("false", "no", "off"))
@@ -73,11 +75,16 @@ class ScalarKind(Kind):
         name = f"`{path[-1]}`" if path else "the inventory"
         if not isinstance(node, nodes.Scalar) or node.null:
             return reader.error(node.mark, f"{name} is {describe_node(node)}", expected=self.expected)
-        if any(not c.isprintable() for c in node.text):
+        if not node.text.isprintable():
             return reader.error(node, f"{name} has a line break or control character", expected=self.expected)
 
         try:
+            # Some values, such as those of flags, are parsed as JSON later.
+            if node.text.lstrip().startswith(("[", "{")):
+                check_json_limits(node.text, name)
             return self.parse(node.text)
+        except LimitExceeded as error:
+            return reader.error(node, f"{name} {error.what}")
         except Wrong as wrong:
             if wrong.message:
                 message, expected = wrong.message, wrong.expected or self.expected

@@ -19,7 +19,7 @@ from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Kind, describe_node
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.values import Secret
-from mesosctl.support.text import NotUtf8Error, decode_text
+from mesosctl.support import user_files
 
 LITERAL = "literal"
 """The reference of a `Secret` that is written in the inventory itself."""
@@ -27,9 +27,6 @@ PLAIN_TEXT_WARNING = "the inventory contains a secret in plain text"
 _VARIABLE_WITH_DEFAULT = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*):-([^}]*)\}")
 _SHELL_VARIABLE = re.compile(r"\$[A-Z_][A-Z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}")
 _SECRET_WORD = re.compile(r'credential|secret|passw|keytab|token|api_?key|"auth"', re.IGNORECASE)
-MAX_SECRET_SIZE = 64 * 1024
-_MAX_READ_BYTES = 4 * (MAX_SECRET_SIZE + 4)
-"""A character takes up to 4 bytes. A few more characters than are allowed reveal a file that is too large."""
 MARATHON_SECRETS = ("http_credentials", "mesos_authentication_secret", "ssl_keystore_password")
 """Flags of Marathon whose value is a secret."""
 
@@ -84,17 +81,17 @@ class SecretKind(Kind):
 
         path = register_file(path_text, node.mark, reader)
         try:
-            with path.open("rb") as file:
+            with user_files.open_source(path) as file:
                 if os.fstat(file.fileno()).st_mode & 0o077:
                     reader.warning(node, f"{path} can be read by others", expected=f"chmod 600 {path}")
-                data = file.read(_MAX_READ_BYTES)
-            value = decode_text(data)
-        except (OSError, NotUtf8Error) as error:
-            reason = error.strerror if isinstance(error, OSError) else error
-            message = f"the secret cannot be read from {path}: {reason}"
+                data = user_files.read_stream(file, str(path), user_files.SECRET)
+            value = user_files.decode(data, str(path))
+        except user_files.UnreadableFile as error:
+            message = f"the secret cannot be read from {path}: {error.reason}"
             if self._is_required(reader):
                 return reader.error(node, message)
-            if isinstance(error, NotUtf8Error):
+            # It is normal that a secret which this command does not need is missing on this machine.
+            if not isinstance(error.__cause__, OSError):
                 reader.warning(node, message)
             return Secret(reference, None, path)
 
@@ -108,8 +105,6 @@ class SecretKind(Kind):
         value = _remove_line_end(value)
         if not value and self._is_required(reader):
             return reader.error(node, f"the secret file {path} is empty")
-        if len(value) > MAX_SECRET_SIZE:
-            return reader.error(node, f"the secret file {path} is larger than {MAX_SECRET_SIZE // 1024} KiB")
         secret = self._create_secret(reference, value or None, node, reader)
         return replace(secret, file=path) if isinstance(secret, Secret) else secret
 
@@ -218,11 +213,9 @@ def read_secret_reference(reference: str, *, option: str | None = None) -> Secre
         value = os.environ.get(rest)
     elif scheme == "file" and rest:
         try:
-            with resolve_path(rest, Path()).open("rb") as file:
-                value = _remove_line_end(decode_text(file.read(_MAX_READ_BYTES))[:MAX_SECRET_SIZE])
-        except (OSError, NotUtf8Error) as error:
-            reason = error.strerror if isinstance(error, OSError) else error
-            raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
+            value = _remove_line_end(user_files.read_text(resolve_path(rest, Path()), user_files.SECRET))
+        except user_files.UnreadableFile as error:
+            raise UsageError(f"the secret {reference} cannot be read: {error.reason}") from None
     else:
         raise UsageError(f"write a secret as a reference: {SecretKind.expected}", where=option)
 

@@ -1,9 +1,8 @@
 """Parses YAML into a tree of nodes that record their line and column, for error messages and edits.
 
-The tree is built directly from libyaml's events, so that this module can limit the nesting, and can detect duplicate
-keys and bad aliases. An alias becomes the node that it refers to, and an alias inside its own anchor is an error. Merge
-keys (`<<`) are applied, and tags are refused. Scalars stay text, and are interpreted later according to the type of
-their key.
+The tree is built directly from libyaml's events, so that this module can detect duplicate keys and bad aliases. An
+alias becomes the node that it refers to, and an alias inside its own anchor is an error. Merge keys (`<<`) are applied,
+and tags are refused. Scalars stay text, and are interpreted later according to the type of their key.
 
 These are the rules for an inventory. Files with definitions of apps are read by a subclass of `TreeBuilder`.
 """
@@ -17,12 +16,8 @@ from typing import Any
 import yaml
 
 from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
-
-MAX_SIZE = 16 * 1024 * 1024
-"""The size of the largest file that is read, in bytes."""
-MAX_DEPTH = 40
-MAX_MERGED = 1_000_000
-"""The largest total number of entries that the merge keys (`<<`) of a document may copy."""
+from mesosctl.support.file_structure import TOO_DEEP, check_yaml_limits
+from mesosctl.support.user_files import LimitExceeded
 
 _SYNTAX_MESSAGES = {
     "found character that cannot start any token": "this character cannot start a value; quote the value",
@@ -35,6 +30,7 @@ _SYNTAX_MESSAGES = {
     "found unexpected ':'": "unexpected `:`; quote a value that ends with one",
     "did not find expected alphabetic or numeric character": "unexpected `*` or `&`; quote a value that has one",
     "found unexpected end of stream": "a quote that is not closed",
+    "exceeded maximum nesting depth": TOO_DEEP,
 }
 """Clearer wordings for libyaml's syntax errors."""
 
@@ -46,8 +42,16 @@ Complain = Callable[[Mark, str], object]
 def parse_yaml(text: str, complain: Complain, file: Path | None = None) -> Node | None:
     """Return the tree of the only document in `text`, and call `complain` for each error in the document.
 
-    Return None if the text is empty, or after a fatal error such as a syntax error. All marks get `file`.
+    Return None if the text is empty, or after a fatal error such as a syntax error or an exceeded limit. All marks get
+    `file`.
     """
+    try:
+        check_yaml_limits(text, "", yaml.parse(text, yaml.CSafeLoader))
+    except LimitExceeded as error:
+        line, column = error.position or (1, 1)
+        complain(Mark(line, column, file), f"the file {error.what}")
+        return None
+
     builder = TreeBuilder(complain, file)
     loader: Any = yaml.CSafeLoader(text)
     try:
@@ -124,7 +128,6 @@ class TreeBuilder:
         self._open_frames: list[_Frame] = []
         """The lists and mappings that have begun and not yet ended, the innermost last."""
         self._anchors: dict[str, Node] = {}
-        self._merged_entry_count = 0
 
     def feed(self, event: Any) -> None:
         """Add what one YAML event describes to the tree."""
@@ -140,10 +143,10 @@ class TreeBuilder:
             self._begin_node(event, Scalar(mark, end, event.value, is_plain, event.tag))
         elif isinstance(event, yaml.SequenceStartEvent):
             self._refuse_tag(event, mark)
-            self._push(self._begin_node(event, Sequence(mark)), mark)
+            self._open_frames.append(_Frame(self._begin_node(event, Sequence(mark))))
         elif isinstance(event, yaml.MappingStartEvent):
             self._refuse_tag(event, mark)
-            self._push(self._begin_node(event, Mapping(mark, is_flow=bool(event.flow_style))), mark)
+            self._open_frames.append(_Frame(self._begin_node(event, Mapping(mark, is_flow=bool(event.flow_style)))))
         elif isinstance(event, yaml.CollectionEndEvent):
             frame = self._open_frames.pop()
             if isinstance(frame.node, Mapping):
@@ -151,12 +154,8 @@ class TreeBuilder:
 
     def _begin_document(self, mark: Mark) -> None:
         if self.root is not None:
-            self._abandon(mark, "a second YAML document; an inventory has only one")
-
-    def _abandon(self, mark: Mark, message: str) -> None:
-        """Report an error, and stop parsing."""
-        self._complain(mark, message)
-        self.can_continue = False
+            self._complain(mark, "a second YAML document; an inventory has only one")
+            self.can_continue = False
 
     def _refuse_tag(self, event: Any, mark: Mark) -> None:
         """Report an error if the event has a YAML tag.
@@ -183,12 +182,6 @@ class TreeBuilder:
             self._anchors[event.anchor] = node
         self._attach_node(node)
         return node
-
-    def _push(self, node: Node, mark: Mark) -> None:
-        """Make a list or a mapping the innermost open collection, to which the following nodes are added."""
-        if len(self._open_frames) >= MAX_DEPTH:
-            self._abandon(mark, f"nested deeper than {MAX_DEPTH} levels")
-        self._open_frames.append(_Frame(node))
 
     def _attach_node(self, node: Node) -> None:
         """Add a node to the innermost open collection: as an item of a list, or as a key or a value of a mapping."""
@@ -243,10 +236,6 @@ class TreeBuilder:
                 if not isinstance(source, Mapping):
                     self._complain(source.mark, "`<<` takes a mapping, or a list of mappings")
                     continue
-                self._merged_entry_count += len(source.entries)
-                if self._merged_entry_count > MAX_MERGED:
-                    self._abandon(node.mark, f"`<<` copies more than {MAX_MERGED} entries")
-                    return
                 for key, entry in source.entries.items():
                     node.entries.setdefault(key, entry)
 

@@ -3,7 +3,6 @@
 import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import NamedTuple
 lazy import unicodedata
 
@@ -47,11 +46,6 @@ def decode_text(data: bytes) -> str:
         return data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         raise NotUtf8Error(line=error.object.count(b"\n", 0, error.start) + 1) from None
-
-
-def read_text(path: Path) -> str:
-    """Return the text of a user's file, with Unix line ends. Raise OSError or NotUtf8Error."""
-    return decode_text(path.read_bytes()).replace("\r\n", "\n").replace("\r", "\n")
 
 
 def find_invisible_characters(lines: Iterable[str], *, has_comments: bool = True) -> Iterator[InvisibleCharacter]:

@@ -23,10 +23,12 @@ from mesosctl.apps.definitions.variables import (
     check_key,
     check_unfilled_text,
     fill_in,
+    measure_filling,
 )
 from mesosctl.apps.definitions.yaml_tree import TAG_PREFIX, parse_yaml_documents
 from mesosctl.errors import UsageError
 from mesosctl.settings.nodes import Mapping, Node, Scalar, Sequence
+from mesosctl.support.user_files import MAX_EXPANDED_LENGTH, LimitExceeded
 lazy from mesosctl.apps.definitions.field_types import FieldPath, may_be_meant_as_field
 lazy from mesosctl.apps.definitions.json_tree import explain_json_error, parse_json
 
@@ -96,6 +98,7 @@ class _Converter:
     def __init__(self, report: FileReport, variables: Variables) -> None:
         self._report = report
         self._variables = variables
+        self._filled_length = 0
 
     def convert(self, node: Node, path: FieldPath, place: str, *, as_text: bool) -> Any:
         """Return a node's value. `as_text` is set inside the `STRING_ONLY_FIELDS`."""
@@ -137,6 +140,7 @@ class _Converter:
         if not scalar.text:
             ambiguities.check_empty_value(scalar, path, self._report, is_text=as_text)
         if PLACEHOLDER_START in scalar.text:
+            self._count_filling(scalar)
             return fill_in(scalar, path, self._variables, self._report)
         check_unfilled_text(scalar, path, self._report)
 
@@ -148,6 +152,13 @@ class _Converter:
         if as_text or kind not in ("int", "float", "bool") or path[-1:] == ("id",):
             return scalar.text
         return self._parse_number_or_boolean(scalar, kind, path, place.lstrip(".") or "the document")
+
+    def _count_filling(self, scalar: Scalar) -> None:
+        self._filled_length += measure_filling(scalar.text, self._variables)
+        if self._filled_length > MAX_EXPANDED_LENGTH:
+            reason = f"its variables expand to more than {MAX_EXPANDED_LENGTH:,} characters"
+            position = (scalar.mark.line, scalar.mark.column)
+            raise LimitExceeded(reason, self._report.name, position=position, fix="pass shorter values with --var")
 
     def _parse_number_or_boolean(self, scalar: Scalar, kind: str, path: FieldPath, place: str) -> float | bool | None:
         if len(scalar.text) > _MAX_NUMBER_LENGTH:

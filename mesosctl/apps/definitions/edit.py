@@ -14,6 +14,7 @@ from mesosctl.apps.definitions.files import Definition, assign_id, read
 from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.errors import UsageError
+from mesosctl.support.file_structure import check_json_limits
 
 Json = dict[str, Any]
 
@@ -165,6 +166,9 @@ def _parse_value(path: Sequence[str], text: str | None) -> Any:
     is_variable_or_label = len(path) > 1 and path[-2] in STRING_MAP_FIELDS
     if text is None or is_variable_or_label:
         return text
+
+    if text.lstrip().startswith(("[", "{")):
+        check_json_limits(text, f"the value of {'.'.join(path)}")
     try:
         return json.loads(text)
     except ValueError:

@@ -13,10 +13,11 @@ from itertools import islice
 from typing import Any
 
 from mesosctl.apps.definitions.documents import DefinitionText, parse_text
-from mesosctl.apps.definitions.limits import check_limits
 from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.errors import UsageError
-from mesosctl.support.text import NotUtf8Error, decode_text, find_invisible_characters, normalize_invisible_characters
+from mesosctl.support import user_files
+from mesosctl.support.file_structure import check_value_count
+from mesosctl.support.text import find_invisible_characters, normalize_invisible_characters
 
 _MAX_WARNINGS = 10
 """At most this many invisible characters are reported. A pasted file may have one in every line."""
@@ -29,15 +30,12 @@ def parse_file_content(data: bytes, name: str, variables: Variables = NO_VARIABL
     An invisible character is an error if it changes how the file is parsed. Inside a string value, such a character may
     be intended, and causes only a warning. Raises UsageError with the position of an error.
     """
-    try:
-        text = decode_text(data)
-    except NotUtf8Error as error:
-        raise UsageError(f"cannot be read: {error}", where=f"{name}:{error.line}") from None
+    text = user_files.decode(data, name)
     if text.isascii():
         return parse_text(text, name, variables)
 
     # The search for invisible characters is too slow for an oversized text.
-    check_limits(text, name)
+    check_value_count(text, name)
     invisible = list(islice(find_invisible_characters(_LINE_END.split(text)), _MAX_WARNINGS))
     if not invisible:
         return parse_text(text, name, variables)

@@ -11,29 +11,24 @@ A file may also be an *export*: the output of `app list` or `app show`, or a res
 pods and groups.
 """
 
-import sys
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Any, Literal
 
 from mesosctl.apps.definitions.folders import list_files
 from mesosctl.apps.definitions.foreign import refuse_foreign
-from mesosctl.apps.definitions.limits import check_size
 from mesosctl.apps.definitions.places import Steps, find_key, find_node, resolve_pointer
 from mesosctl.apps.definitions.report import Doubt
 from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.errors import UsageError
 from mesosctl.settings.nodes import Node
+from mesosctl.support import user_files
 lazy from mesosctl.apps.definitions.file_text import parse_file_content
-lazy from mesosctl.settings.yaml_parser import MAX_SIZE
 lazy from mesosctl.shared.marathon_model import make_absolute
 
 Json = dict[str, Any]
 Kind = Literal["app", "pod", "group"]
-STDIN = "-"
 ROOT = "/"
 GROUP_CONTENT_FIELDS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 """The fields in which a group lists its contents, and the kind of definition that each holds."""
@@ -131,8 +126,8 @@ def read(source: str, variables: Variables = NO_VARIABLES) -> list[Definition]:
     `variables` are the values of `--var`. Ids are not checked or completed yet. Raises UsageError with the position of
     an error.
     """
-    name = "standard input" if source == STDIN else source
-    content = parse_file_content(_read_bytes(source, name), name, variables)
+    name = user_files.name_source(source)
+    content = parse_file_content(user_files.read_bytes(source, user_files.DEFINITIONS), name, variables)
 
     definitions = []
     for document, root in zip(content.documents, content.roots, strict=True):
@@ -155,16 +150,6 @@ def read(source: str, variables: Variables = NO_VARIABLES) -> list[Definition]:
     if not definitions:
         raise UsageError("defines nothing", where=name)
     return definitions
-
-
-def _read_bytes(source: str, name: str) -> bytes:
-    try:
-        with nullcontext(sys.stdin.buffer) if source == STDIN else Path(source).open("rb") as file:
-            data = file.read(MAX_SIZE + 1)
-    except OSError as error:
-        raise UsageError(f"cannot be read: {error.strerror}", where=name) from None
-    check_size(data, name)
-    return data
 
 
 def _check_group_contents(body: object, name: str) -> None:

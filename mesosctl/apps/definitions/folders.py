@@ -1,10 +1,12 @@
 """Lists the files with definitions in the folders that a user has passed to a command."""
 
 import stat
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from mesosctl.errors import UsageError
+from mesosctl.support.file_structure import TOO_DEEP
+from mesosctl.support.user_files import FOLDER, MAX_DEPTH, MAX_FILES, STDIN, LimitExceeded, UnreadableFile
 
 SUFFIXES = (".json", ".yaml", ".yml")
 _LINK_FIX = "correct or remove it, or begin its name with a dot"
@@ -14,15 +16,15 @@ def list_files(sources: Sequence[str]) -> list[str]:
     """Return the sources, with each folder replaced by the JSON and YAML files below it.
 
     Links are followed, and hidden names are skipped. A file that has several names is listed once. Raises UsageError
-    for a folder that cannot be read or has no such files, and for a link that may hide definitions.
+    for a folder that cannot be read, has no such files or exceeds a limit, and for a link that may hide definitions.
     """
     files: dict[tuple[int, int] | str, str] = {}
     for source in sources:
         try:
-            is_folder = source != "-" and Path(source).is_dir()
-            paths = list(map(str, _walk(Path(source), set()))) if is_folder else [source]
+            is_folder = source != STDIN and Path(source).is_dir()
+            paths = _list_folder(source) if is_folder else [source]
         except OSError as error:
-            raise UsageError(f"cannot be read: {error.strerror}", where=str(error.filename or source)) from None
+            raise UnreadableFile(str(error.strerror), str(error.filename or source)) from None
         if not paths:
             raise UsageError(f"contains no file that ends with {', '.join(SUFFIXES)}", where=source)
         for path in paths:
@@ -31,35 +33,47 @@ def list_files(sources: Sequence[str]) -> list[str]:
     return list(files.values())
 
 
-def _walk(folder: Path, visited: set[Path]) -> list[Path]:
-    """Return the files with definitions below a folder. `visited` has the real paths of the folders seen so far."""
+def _list_folder(folder: str) -> list[str]:
+    files: list[str] = []
+    total_size = 0
+    for path, size in _walk(Path(folder), set(), depth=1):
+        files.append(str(path))
+        total_size += size
+        FOLDER.check(total_size, folder)
+        if len(files) > MAX_FILES:
+            raise LimitExceeded(f"it has more than {MAX_FILES:,} files with definitions", folder, fix=FOLDER.fix)
+    return files
+
+
+def _walk(folder: Path, visited: set[Path], depth: int) -> Iterator[tuple[Path, int]]:
+    """Yield each file with definitions below a folder, and its size. `visited` has the real paths of folders seen."""
+    if depth > MAX_DEPTH:
+        raise LimitExceeded(TOO_DEEP, str(folder), fix=FOLDER.fix)
     real_folder = folder.resolve()
     visited.add(real_folder)
 
-    files = []
-    for path in sorted(folder.iterdir()):
+    for path in sorted(folder.iterdir(), key=str):
         if path.name.startswith("."):
             continue
         has_suffix = path.suffix.lower() in SUFFIXES
         try:
-            mode = path.stat().st_mode
+            status = path.stat()
         except OSError as error:
             if has_suffix or not path.is_symlink():
                 raise
             what = f"is a link that cannot be followed ({error.strerror})"
             raise UsageError(what, where=str(path), fix=_LINK_FIX) from None
 
-        if stat.S_ISDIR(mode):
+        if stat.S_ISDIR(status.st_mode):
             target = path.resolve()
             if target in visited:
                 continue
             # A link such as `up -> ..` would add all neighbours of the folder, for example another environment.
             if target in real_folder.parents:
                 raise UsageError("is a link to a folder above itself", where=str(path), fix=_LINK_FIX)
-            files += _walk(path, visited)
+            yield from _walk(path, visited, depth + 1)
         elif has_suffix:
-            files.append(path)
-    return files
+            yield path, status.st_size
 
 
 def _identify_file(path: str) -> tuple[int, int] | str:

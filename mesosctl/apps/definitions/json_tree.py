@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from functools import partial
 from itertools import chain
 
-from mesosctl.apps.definitions.limits import check_json_limits
 from mesosctl.apps.definitions.report import FileReport
 from mesosctl.apps.definitions.yaml_tree import TAG_PREFIX
 from mesosctl.errors import UsageError
 from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
+from mesosctl.support.file_structure import check_json_limits
 
 _UNPLACED = Mark(0, 0)
 _SCALAR = re.compile(r'"(?:[^"\\]++|\\.)*+"|[^\s,:\[\]{}"]+')

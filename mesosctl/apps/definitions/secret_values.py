@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from typing import BinaryIO, NamedTuple
 
 from mesosctl.errors import UsageError
-from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
+from mesosctl.shared.marathon_model import secret_name, secret_name_problem
+from mesosctl.support import user_files
 from mesosctl.support.text import NotUtf8Error, decode_text, find_invisible_characters, normalize_invisible_characters
 
-_MAX_INPUT_BYTES = MAX_SECRET_BYTES + len(codecs.BOM_UTF8 + b"\r\n")
-"""The size of the largest input that can be a valid secret."""
+_LIMIT = user_files.SECRET._replace(fix="let the app fetch a larger file, encrypted with a key that is a secret")
 _STORED_AS_IS = "It is stored as it is; --raw silences this warning"
 
 
@@ -45,14 +45,11 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
 
     Raises UsageError if the value is too large. Without `raw`, it must also be UTF-8, and not empty.
     """
-    data = source.read(_MAX_INPUT_BYTES + 1)
-    # Input that is too large was read only in part. It is not normalized, and is refused below.
-    is_too_large = len(data) > _MAX_INPUT_BYTES
-    value = GivenValue(data) if raw or is_too_large else _normalize_value(data)
+    data = user_files.read_stream(source, "standard input", _LIMIT)
+    value = GivenValue(data) if raw else _normalize_value(data)
 
-    if len(value.data) > MAX_SECRET_BYTES:
-        what = f"a secret may have at most {MAX_SECRET_BYTES // 1024} KiB"
-        raise UsageError(what, fix="let the app fetch a larger file, encrypted with a key that is a secret")
+    # A value that keeps its byte-order mark or its line end may still be too large.
+    _LIMIT.check(len(value.data), "standard input")
     if not value.data and not raw:
         raise UsageError("the value is empty; nothing was changed", fix="if that is intended, add --raw")
     return value

@@ -40,6 +40,11 @@ def parse_variables(arguments: Iterable[str]) -> Variables:
     return variables
 
 
+def measure_filling(text: str, variables: Variables) -> int:
+    """Return how many characters `fill_in` would insert into a text."""
+    return sum(len(variables.get(name, "")) for name in _PLACEHOLDER.findall(text))
+
+
 def fill_in(scalar: Scalar, path: FieldPath, variables: Variables, report: FileReport) -> str | float | bool:
     """Return a scalar's text with its placeholders replaced, or the number or boolean that the field needs.
 

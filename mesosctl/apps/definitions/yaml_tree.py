@@ -8,13 +8,13 @@ from typing import Any
 
 import yaml
 
-from mesosctl.apps.definitions.limits import check_yaml_limits
 from mesosctl.apps.definitions.quoting import suggest_quotes
 from mesosctl.apps.definitions.report import FileReport
 from mesosctl.apps.definitions.yaml_events import read_events
 from mesosctl.errors import UsageError
 from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar
 from mesosctl.settings.yaml_parser import TreeBuilder, convert_mark, describe_syntax_error, locate_syntax_error
+from mesosctl.support.file_structure import check_yaml_limits
 
 TAG_PREFIX = "tag:yaml.org,2002:"
 _TAG_NAMES = ("str", "int", "float", "bool", "null", "timestamp", "map", "seq", "merge")
@@ -29,7 +29,7 @@ _PROBLEMS_OF_UNQUOTED_VALUES = (
 
 def parse_yaml_documents(report: FileReport) -> list[Node]:
     """Return the root of each document in the report's text. Raises UsageError at the first error."""
-    check_yaml_limits(report.text, report.name)
+    check_yaml_limits(report.text, report.name, read_events(report.text))
 
     def raise_error(mark: Mark, problem: str) -> None:
         raise _explain_error(report, mark, problem)

@@ -4,7 +4,6 @@ An account is valid for Marathon, the masters and the web UI of a secured cluste
 "login". Its *level* (admin, deploy or read) decides what the account may do.
 """
 
-import sys
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,7 +24,7 @@ from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.clients import endpoints
-from mesosctl.errors import ExitCode, UsageError
+from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
@@ -33,7 +32,8 @@ from mesosctl.model.users import LEVELS, Level, UserRecord
 from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.known_users import fetch_current_users
-from mesosctl.support.text import NotUtf8Error, decode_text, host_list
+from mesosctl.support import user_files
+from mesosctl.support.text import host_list
 from mesosctl.tasks.marathon import browser_certificate
 from mesosctl.transport.http.route import Routes, Way
 
@@ -298,7 +298,4 @@ def _make_user_document(user: UserRecord) -> dict[str, object]:
 
 
 def _read_password() -> str:
-    try:
-        return decode_text(sys.stdin.buffer.read()).rstrip("\r\n")
-    except NotUtf8Error as error:
-        raise UsageError(f"the password cannot be read: {error}", where="standard input") from None
+    return user_files.read_text(user_files.STDIN, user_files.SECRET).rstrip("\n")

@@ -11,7 +11,6 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import closing, suppress
-from pathlib import Path
 
 import click
 
@@ -20,7 +19,8 @@ from mesosctl.apps.operations.api_call import build_api_call, choose_server
 from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import announce_cluster, connection_options
 from mesosctl.cli.screen import echo, show_would_change
-from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.errors import ExitCode, MesosctlError
+from mesosctl.support import user_files
 from mesosctl.support.text import printable
 
 
@@ -91,15 +91,9 @@ def api(
 
 def _read_request_body(data: str) -> bytes:
     """Return the bytes that --data stands for: standard input for `-`, a file for `@FILE`, or else the text itself."""
-    if data in ("-", "@-"):
-        return sys.stdin.buffer.read()
-    if not data.startswith("@"):
-        return os.fsencode(data)
-    file_name = data.removeprefix("@")
-    try:
-        return Path(file_name).read_bytes()
-    except OSError as error:
-        raise UsageError(f"cannot be read: {error.strerror}", where=file_name, fix="correct --data") from None
+    if data == user_files.STDIN or data.startswith("@"):
+        return user_files.read_bytes(data.removeprefix("@"), user_files.REQUEST_BODY)
+    return os.fsencode(data)
 
 
 def _read_chunks(response: http.client.HTTPResponse, url: str) -> Iterator[bytes]:

@@ -23,11 +23,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import BinaryIO, cast
 
 import msgspec
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.support.atomic_files import replacing
+from mesosctl.support.file_structure import check_json_limits
+from mesosctl.support.user_files import BUNDLE_INDEX, LimitedReader
 
 FORMATS = {"apt": 1, "dnf": 2}
 """For each package manager, the first format number of bundles that supports it.
@@ -229,14 +232,19 @@ def read(path: Path) -> OfflineBundle:
     file cannot be read.
     """
     try:
-        with _translate_read_errors(path), tarfile.open(path, "r:") as archive:
+        with (
+            _translate_read_errors(path),
+            path.open("rb") as whole,
+            tarfile.open(fileobj=cast("BinaryIO", LimitedReader(whole, str(path), BUNDLE_INDEX)), mode="r:") as archive,
+        ):
             first = archive.next()
             content = archive.extractfile(first) if first and first.name == MANIFEST else None
             if content is None:
                 raise RefusedError("is not a bundle", where=str(path), fix="create one with: mesosctl bundle create")
             manifest = _decode_manifest(content.read(), path)
             members = {member.name: member for member in archive}
-    except tarfile.ReadError as error:
+    # tarfile follows a chain of extended headers by recursion, and does not check the numbers in them.
+    except (tarfile.ReadError, RecursionError, ValueError, OverflowError) as error:
         what = f"it is truncated or is not a bundle ({error})"
         raise _make_damage_error(path, what) from None
 
@@ -249,6 +257,7 @@ def read(path: Path) -> OfflineBundle:
 
 def _decode_manifest(data: bytes, path: Path) -> BundleManifest:
     """Parse the manifest of the bundle at `path`. Raises RefusedError if it is invalid or its format is unknown."""
+    check_json_limits(data.decode(errors="replace"), f"{path}:{MANIFEST}")
     try:
         number = msgspec.json.decode(data, type=FormatOnly).format
         if number not in FORMATS.values():

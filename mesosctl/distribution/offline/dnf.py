@@ -20,7 +20,7 @@ from mesosctl.distribution.offline.contents import TargetSystem
 from mesosctl.distribution.offline.root import Download, PackageRoot, Progress, SignedRepository
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.shared.trees import delete_tree
-from mesosctl.support.text import NotUtf8Error, read_text
+from mesosctl.support import user_files
 
 DNF_VARIABLES_DIR = Path("/etc/dnf/vars")
 FILE_NAME = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm"
@@ -248,10 +248,8 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
     for file in files:
         parsed = configparser.ConfigParser(interpolation=None, strict=False)
         try:
-            parsed.read_string(read_text(file))
+            parsed.read_string(user_files.read_text(file, user_files.SETTINGS))
             enabled = [name for name in parsed.sections() if parsed.getboolean(name, "enabled", fallback=True)]
-        except NotUtf8Error as error:
-            raise RefusedError(f"cannot be read: {error}", where=str(file)) from None
         except configparser.Error, ValueError:
             raise RefusedError(
                 "is not a valid repository file", where=str(file), fix="copy one from /etc/yum.repos.d on a host"

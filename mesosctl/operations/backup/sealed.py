@@ -19,11 +19,12 @@ A file without streams is written in format 1, so that older versions of mesosct
 import hmac
 import itertools
 import os
+import stat
 import struct
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import BinaryIO
+from typing import Annotated, BinaryIO
 
 import msgspec
 lazy from cryptography.exceptions import InvalidTag
@@ -33,6 +34,7 @@ lazy from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 from mesosctl import __version__
 from mesosctl.errors import RefusedError
 from mesosctl.model import Secret
+from mesosctl.support.user_files import BACKUP
 
 FORMAT_WITHOUT_STREAMS = 1
 """The format of a file without streams."""
@@ -58,7 +60,7 @@ class Head(msgspec.Struct, frozen=True):
     format: int
     release: str
     """The version of mesosctl that wrote the file."""
-    size: int
+    size: Annotated[int, msgspec.Meta(ge=0)]
     """The number of bytes of the encrypted content."""
     salt: bytes
     check: bytes
@@ -174,20 +176,24 @@ def read(path: Path) -> bytes:
     """
     with open_for_reading(path) as file:
         head_line, head = _parse_head(file.readline(MAX_HEAD_BYTES), path)
-        content = bytearray()
-        # The size in the header may be damaged and huge, so read in pieces instead of allocating it all at once.
-        while len(content) < head.size and (piece := file.read(min(MAX_FRAME_BYTES, head.size - len(content)))):
-            content += piece
-        # A file in format 1 must end here. Read any further bytes, so that the size check notices them.
-        if head.format == FORMAT_WITHOUT_STREAMS:
-            content += file.read()
+        # The size in the header may be damaged, so compare it with the file's before reading that much.
+        status = os.fstat(file.fileno())
+        if stat.S_ISREG(status.st_mode):
+            _check_size(head, status.st_size - len(head_line), path)
+        BACKUP.check(head.size, str(path))
 
-    if len(content) != head.size:
-        what = "was truncated" if len(content) < head.size else "was changed"
-        raise RefusedError(
-            f"the file {what}: it has {len(content)} of {head.size} bytes", where=str(path), fix=DAMAGE_ADVICE
-        )
-    return head_line + content
+        # One more byte shows whether a pipe has more than the header says.
+        content = file.read(head.size + 1)
+    _check_size(head, len(content), path)
+    return head_line + memoryview(content)[: head.size]
+
+
+def _check_size(head: Head, size: int, path: Path) -> None:
+    """Raise RefusedError unless a file with this header can have `size` bytes after it."""
+    has_excess = size > head.size and head.format == FORMAT_WITHOUT_STREAMS
+    if size < head.size or has_excess:
+        what = f"the file was {'changed' if has_excess else 'truncated'}: it has {size} of {head.size} bytes"
+        raise RefusedError(what, where=str(path), fix=DAMAGE_ADVICE)
 
 
 def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
@@ -252,7 +258,7 @@ def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
             )
         head = msgspec.json.decode(text, type=Head)
     # msgspec's errors are ValueErrors too.
-    except ValueError:
+    except ValueError, RecursionError:
         raise RefusedError(
             "this file was not written by `mesosctl backup` or `state export`, or its first line was changed",
             where=str(path),

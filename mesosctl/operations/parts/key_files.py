@@ -45,7 +45,7 @@ from mesosctl.model import Cluster, Keys, Role, Secret
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState, read_lines_or_empty
 from mesosctl.shared.durable_folders import sync_folder
-from mesosctl.support.text import NotUtf8Error, read_text
+from mesosctl.support import user_files
 from mesosctl.tasks.identity import servers
 from mesosctl.tasks.ssh.keys import OPERATOR_COMMENT, extract_key, list_revoked_keys
 from mesosctl.tasks.ssh.policy import uses_operator_key
@@ -260,10 +260,7 @@ def read_public_key(key: str) -> str:
 
     Raises UsageError if the text is not an SSH public key.
     """
-    try:
-        text = (read_text(Path(key)) if os.path.isfile(key) else key).strip()
-    except NotUtf8Error as error:
-        raise UsageError(f"cannot be read: {error}", where=key) from None
+    text = (user_files.read_text(Path(key), user_files.KEYS) if os.path.isfile(key) else key).strip()
     if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", extract_key(text)):
         raise UsageError("--operator is not an SSH public key", fix="copy its line from `mesosctl keys show`")
     return text

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from mesosctl.model.known_hosts import matches_patterns
+from mesosctl.support import user_files
 from mesosctl.support.frozen import frozen
 
 MAX_INCLUDE_DEPTH = 16
@@ -120,8 +121,8 @@ class ParsedFile:
     def __post_init__(self) -> None:
         try:
             self._read_file(self.file, (), 0)
-        except (OSError, UnicodeDecodeError) as error:
-            raise Unreadable(str(error)) from None
+        except user_files.UnreadableFile as error:
+            raise Unreadable(f"{error.where}: {error.reason}") from None
 
     def find_possible_lines(self, name: str) -> list[Line]:
         """Return the lines that may apply to the server `name`, whatever the `Match` blocks decide."""
@@ -173,7 +174,7 @@ class ParsedFile:
             raise Unreadable(f"{file} is included too deeply")
 
         conditions, in_own_block = outer, False
-        for number, text in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
+        for number, text in enumerate(user_files.read_text(file, user_files.SETTINGS).splitlines(), 1):
             if text in OWN_BLOCK_MARKERS:
                 begin_marker, _end_marker = OWN_BLOCK_MARKERS
                 in_own_block = text == begin_marker

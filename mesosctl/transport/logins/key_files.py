@@ -5,6 +5,7 @@ from pathlib import Path
 
 from paramiko import Message
 
+from mesosctl.support import user_files
 from mesosctl.transport.trust.host_keys import parse_key
 
 OPENSSH_FORMAT = b"openssh-key-v1\0"
@@ -23,8 +24,8 @@ def read_public_key_file(path: Path) -> bytes | None:
     if path.suffix != ".pub":
         return None
     try:
-        key = parse_key(path.read_text(encoding="utf-8"), str(path))
-    except OSError, UnicodeDecodeError:
+        key = parse_key(user_files.read_text(path, user_files.KEYS), str(path))
+    except user_files.UnreadableFile:
         return None
     return key.blob if key else None
 
@@ -60,7 +61,7 @@ def _read_embedded_public_key(path: Path) -> bytes | None:
 
 def _decode_private_key_file(path: Path) -> bytes:
     try:
-        lines = path.read_text(encoding="ascii").splitlines()
+        lines = user_files.read_text(path, user_files.KEYS).splitlines()
         return base64.b64decode("".join(line for line in lines if not line.startswith("-----")))
-    except OSError, ValueError:
+    except user_files.UnreadableFile, ValueError:
         return b""

@@ -8,6 +8,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from paramiko import ECDSAKey, Ed25519Key, PKey, RSAKey
 
+from mesosctl.support import user_files
 from mesosctl.transport.logins.key_files import is_hardware_key
 
 _CERTIFICATE_SUFFIX = "-cert.pub"
@@ -38,13 +39,17 @@ def read_private_key(path: Path, passphrase: str) -> PKey | None:
     path = Path(str(path).removesuffix(_CERTIFICATE_SUFFIX)).expanduser()
     certificate = Path(f"{path}{_CERTIFICATE_SUFFIX}")
     try:
-        key = _convert_for_paramiko(_parse_key(path, path.read_bytes(), passphrase))
+        with path.open("rb") as file:
+            content = user_files.read_stream(file, str(path), user_files.KEYS)
+        key = _convert_for_paramiko(_parse_key(path, content, passphrase))
         if certificate.exists():
             key.load_certificate(str(certificate))
     except FileNotFoundError:
         return None
     except OSError as error:
         raise UnusableKey(f"key {path} cannot be read ({error.strerror})") from None
+    except user_files.LimitExceeded as error:
+        raise UnusableKey(f"key {path} cannot be read ({error.reason})") from None
     except UnsupportedAlgorithm as error:
         raise UnusableKey(f"key {path} needs `ssh.client: openssh` in the inventory ({error})") from None
     except ValueError as error:

@@ -336,7 +336,7 @@ def test_a_large_file_is_refused(tmp_path: Path) -> None:
 def test_endless_merging_is_refused() -> None:
     wide = "{" + ", ".join(f"k{number}: 1" for number in range(3000)) + "}"
     text = f"name: demo\nx: &x {wide}\ny: [" + ", ".join(["{<<: *x}"] * 400) + "]\n"
-    assert any("copies more than" in problem.message for problem in loaded(text).problems)
+    assert any("aliases expand to more than" in problem.message for problem in loaded(text).problems)
 
 
 def test_the_error_carries_everything(tmp_path: Path) -> None:

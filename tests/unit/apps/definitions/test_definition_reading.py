@@ -10,14 +10,13 @@ import pytest
 from mesosctl.apps.definitions.documents import parse_text
 from mesosctl.apps.definitions.edit import collect_changed_fields
 from mesosctl.apps.definitions.files import file_warnings, read, read_all
-from mesosctl.apps.definitions.limits import MAX_ITEMS, MAX_VALUES
 from mesosctl.apps.definitions.variables import parse_variables
 from mesosctl.apps.operations.admission import make_refusal_error
 from mesosctl.apps.operations.default_network import add_default_network
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.settings.yaml_parser import MAX_SIZE
 from mesosctl.shared.marathon_model import app_json, parse_app
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding, Verdict
+from mesosctl.support.user_files import DEFINITIONS, MAX_ITEMS, MAX_VALUES
 
 ROOT = Path(__file__).parents[4]
 
@@ -152,8 +151,8 @@ class TestLimits:
         assert re.match(rf"f\.yaml\b.*{limit}", refusal(text))
 
     def test_a_large_file_is_refused(self, tmp_path: Path) -> None:
-        (tmp_path / "a.json").write_bytes(b" " * (MAX_SIZE + 1))
-        with pytest.raises(UsageError, match=r"a\.json: is larger than 16 MiB"):
+        (tmp_path / "a.json").write_bytes(b" " * (DEFINITIONS.size + 1))
+        with pytest.raises(UsageError, match=r"a\.json: cannot be read: it is larger than 16 MiB"):
             read(str(tmp_path / "a.json"))
 
     def test_the_largest_definition_that_marathon_accepts_is_read(self) -> None:

@@ -1,50 +1,27 @@
-"""Refuses a file with definitions that would take too much time or memory to read.
+"""Refuses JSON or YAML whose nesting, counts or aliases exceed the limits in `user_files.py`.
 
-The checks scan the text without building a tree, so they need little memory whatever the text is. Size and depth are
-limited as in an inventory. Each limit is well above what Marathon accepts: 1 MiB for a definition, a million values in
-a request, and 20,000 apps.
+The checks scan the text without building a tree, so they need little memory whatever the text is. They raise
+LimitExceeded, and leave syntax errors to the parser. `name` is the file's name in messages.
 """
 
 import re
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-import yaml
+lazy import yaml
 
-from mesosctl.apps.definitions.yaml_events import read_events
-from mesosctl.errors import UsageError
-from mesosctl.settings.yaml_parser import MAX_DEPTH, MAX_SIZE
-
-MAX_VALUES = 2_000_000
-MAX_ITEMS = 50_000
-"""The most items of one list, entries of one mapping, or documents of one file."""
-MAX_EXPANDED_LENGTH = 2 * MAX_SIZE
-"""The most characters that keys and values may have once every alias is replaced by what it stands for."""
+from mesosctl.support.user_files import MAX_DEPTH, MAX_EXPANDED_LENGTH, MAX_ITEMS, MAX_VALUES, LimitExceeded
 
 _SPLIT = "split it into several files"
-_TOO_DEEP = f"is nested deeper than {MAX_DEPTH} levels"
-_TOO_LONG = f"has a list or a mapping with more than {MAX_ITEMS:,} items"
-_JSON_START = re.compile(r'\s*[\[{][\s\[{]*+["\]}\d]')
+TOO_DEEP = f"it is nested deeper than {MAX_DEPTH} levels"
+_TOO_LONG = f"it has a list or a mapping with more than {MAX_ITEMS:,} items"
 _NEXT_JSON_DELIMITER = re.compile(r'(?:"(?:[^"\\]++|\\.)*+"|[^"\[\]{},]++)*+([\[\]{},])', re.DOTALL)
 
 
-def check_size(data: bytes, name: str) -> None:
-    if len(data) > MAX_SIZE:
-        raise UsageError(f"is larger than {MAX_SIZE // 1024 // 1024} MiB", where=name, fix=_SPLIT)
-
-
-def check_limits(text: str, name: str) -> None:
-    """Raise UsageError if a text exceeds a limit, whether it is JSON or YAML."""
-    if _JSON_START.match(text):
-        check_json_limits(text, name)
-    else:
-        check_yaml_limits(text, name)
-
-
 def check_json_limits(text: str, name: str) -> None:
-    """Raise UsageError if a JSON text exceeds a limit. Syntax errors are left to the parser."""
-    _check_value_count(text, name)
+    check_value_count(text, name)
 
     commas = []  # the number of commas in each open list or object
     position = 0
@@ -62,21 +39,21 @@ def check_json_limits(text: str, name: str) -> None:
 
         if len(commas) > MAX_DEPTH or commas[-1] >= MAX_ITEMS:
             line = text.count("\n", 0, position) + 1
-            raise UsageError(_TOO_DEEP if len(commas) > MAX_DEPTH else _TOO_LONG, where=f"{name}:{line}")
+            raise LimitExceeded(TOO_DEEP if len(commas) > MAX_DEPTH else _TOO_LONG, name, position=(line,))
 
 
-def check_yaml_limits(text: str, name: str) -> None:
-    """Raise UsageError if a YAML text exceeds a limit. Syntax errors are left to the parser."""
-    _check_value_count(text, name)
+def check_yaml_limits(text: str, name: str, events: Iterable[Any]) -> None:
+    """Check a YAML text. `events` are those that a parser yields for it."""
+    check_value_count(text, name)
     with suppress(yaml.YAMLError):
-        _measure_yaml(text, name)
+        _measure_yaml(events, name)
 
 
-def _check_value_count(text: str, name: str) -> None:
+def check_value_count(text: str, name: str) -> None:
     # Commas and brackets inside strings count too, as they do for Marathon. That makes this check very fast.
     if sum(map(text.count, "\n,[{")) > MAX_VALUES:
-        what = f"has more than {MAX_VALUES:,} values, counted by its lines, commas and brackets"
-        raise UsageError(what, where=name, fix=_SPLIT)
+        what = f"it has more than {MAX_VALUES:,} values, counted by its lines, commas and brackets"
+        raise LimitExceeded(what, name, fix=_SPLIT)
 
 
 @dataclass(slots=True)
@@ -92,16 +69,16 @@ class _Collection:
     """The number of levels, including its own."""
 
 
-def _measure_yaml(text: str, name: str) -> None:
-    """Add up the nodes of a YAML text as if every alias were written out, and raise UsageError at a limit."""
+def _measure_yaml(events: Iterable[Any], name: str) -> None:
+    """Add up the nodes of a YAML text as if every alias were written out, and raise LimitExceeded at a limit."""
     values = length = 0
     anchors: dict[str, tuple[int, int, int]] = {}  # the values, the length and the height that an alias stands for
     stack = [_Collection(None, MAX_ITEMS)]
 
-    def make_error(event: Any, what: str, fix: str | None = None) -> UsageError:
-        return UsageError(what, where=f"{name}:{event.start_mark.line + 1}:{event.start_mark.column + 1}", fix=fix)
+    def make_error(event: Any, what: str, fix: str | None = None) -> LimitExceeded:
+        return LimitExceeded(what, name, position=(event.start_mark.line + 1, event.start_mark.column + 1), fix=fix)
 
-    for event in read_events(text):
+    for event in events:
         parent = stack[-1]
         if isinstance(event, yaml.ScalarEvent):
             values += 1
@@ -110,7 +87,7 @@ def _measure_yaml(text: str, name: str) -> None:
                 anchors[event.anchor] = (1, len(event.value), 0)
         elif isinstance(event, yaml.CollectionStartEvent):
             if len(stack) > MAX_DEPTH:
-                raise make_error(event, _TOO_DEEP)
+                raise make_error(event, TOO_DEEP)
             nodes_per_item = 2 if isinstance(event, yaml.MappingStartEvent) else 1
             stack.append(_Collection(event.anchor, nodes_per_item * MAX_ITEMS, values, length))
             values += 1
@@ -120,7 +97,7 @@ def _measure_yaml(text: str, name: str) -> None:
             length += copied_length
             parent.height = max(parent.height, height + 1)
             if len(stack) - 1 + height > MAX_DEPTH:
-                raise make_error(event, _TOO_DEEP)
+                raise make_error(event, TOO_DEEP)
             if values > MAX_VALUES or length > MAX_EXPANDED_LENGTH:
                 limit = f"{MAX_VALUES:,} values" if values > MAX_VALUES else f"{MAX_EXPANDED_LENGTH:,} characters"
                 raise make_error(event, f"its aliases expand to more than {limit}", "use fewer aliases, or " + _SPLIT)
@@ -132,6 +109,8 @@ def _measure_yaml(text: str, name: str) -> None:
                     anchors[ended.anchor] = (values - ended.values_before, length - ended.length_before, ended.height)
             continue
 
+        if values > MAX_VALUES:
+            raise make_error(event, f"it has more than {MAX_VALUES:,} values", _SPLIT)
         parent.free_places -= 1
         if parent.free_places < 0:
-            raise make_error(event, f"has more than {MAX_ITEMS:,} documents" if parent is stack[0] else _TOO_LONG)
+            raise make_error(event, f"it has more than {MAX_ITEMS:,} documents" if parent is stack[0] else _TOO_LONG)
