@@ -6,7 +6,9 @@ The password stays in memory. The inventory gets only the user name, and a refer
 import os
 from dataclasses import replace
 
+from mesosctl.errors import RefusedError
 from mesosctl.inventory import edit, proxy_edit
+from mesosctl.inventory.checks.proxy import find_credential_flaws
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Proxy, Secret
 from mesosctl.settings.references import LITERAL
@@ -22,8 +24,14 @@ class ProxyCredentials:
     password: Secret
 
     def apply_to(self, cluster: Cluster) -> Cluster:
-        """Return the cluster with these credentials in place of the inventory's."""
-        return replace(cluster, proxy=replace(cluster.proxy, username=self.username, password=self.password))
+        """Return the cluster with these credentials in place of the inventory's.
+
+        Raises RefusedError if the inventory could not have them either.
+        """
+        proxy = replace(cluster.proxy, username=self.username, password=self.password)
+        if flaw := next(find_credential_flaws(proxy), None):
+            raise RefusedError(flaw.message, fix=f"expected: {flaw.expected}")
+        return replace(cluster, proxy=proxy)
 
     def add_to_text(self, cluster: Cluster, text: bytes) -> bytes:
         """Return the text of the cluster's inventory with the user name and the password's reference."""

@@ -7,7 +7,7 @@ that one mistake causes one message.
 """
 
 from mesosctl.inventory import host_settings, ports
-from mesosctl.inventory.checks import directories, flags, hosts, roles, security
+from mesosctl.inventory.checks import directories, flags, hosts, proxy, roles, security
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.settings.reader import SettingsReader
 lazy from mesosctl.inventory import ingress, input_limits, names
@@ -72,5 +72,6 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     security.check_registry_logins(cluster, reader)
     if cluster.frameworks:
         check_frameworks(cluster, reader)
+    proxy.check_proxy_credentials(cluster, reader)
     flags.check_container_proxy(cluster, reader)
     ports.check_ports(cluster, reader)

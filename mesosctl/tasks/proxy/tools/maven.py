@@ -176,12 +176,9 @@ def _merge_our_proxies(cluster: Cluster, existing: str, own_names: tuple[str, ..
 
 
 def _find_login_warnings(cluster: Cluster) -> list[str]:
-    """Return a warning if Maven would garble the proxy's credentials. settings.xml has no escape for either case."""
-    login = proxy_url.format_login(cluster.proxy)
-    if not login.isascii():
+    """Return a warning if Maven would garble the proxy's credentials. settings.xml has no escape that helps."""
+    if not proxy_url.format_login(cluster.proxy).isascii():
         return ["Maven garbles credentials with non-ASCII characters, so the proxy will refuse it; choose others"]
-    if re.search(r"\$\{.+\}", login):
-        return ["Maven takes ${…} in credentials for a variable, so the proxy may refuse it; choose another password"]
     return []
 
 

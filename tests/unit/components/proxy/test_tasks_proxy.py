@@ -567,7 +567,7 @@ def test_a_password_that_git_decodes_twice_gets_a_warning(password: str, is_misr
     assert any("git with libcurl before 8.8 misreads" in warning for warning in warnings) is is_misread
 
 
-@pytest.mark.parametrize(("password", "is_misread"), [("Grüße", True), ("a${env.HOME}", True), ("a$b{}", False)])
+@pytest.mark.parametrize(("password", "is_misread"), [("Grüße", True), ("a$b{}", False)])
 def test_a_password_that_maven_garbles_gets_a_warning(password: str, is_misread: bool) -> None:
     warnings = proxy_advice.list_warnings(cluster(password=Secret("env:PROXY", password)))
     assert [warning.split()[0] for warning in warnings] == (["Maven"] if is_misread else [])
