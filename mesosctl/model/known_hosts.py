@@ -5,12 +5,15 @@ comma-separated list of names and patterns (with `*`, `?` and `!`), or a hashed 
 is not 22 is written `[name]:port`.
 """
 
+import threading
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from pathlib import Path
 lazy import hmac
 lazy from base64 import b64decode
 lazy from fnmatch import fnmatchcase
 
+from mesosctl.support import user_files
 from mesosctl.support.frozen import frozen
 
 SYSTEM_ROUTE_COMMENT = "trusted-with-system-ssh-config"
@@ -30,22 +33,77 @@ class HostKeyEntry:
     comment: str = ""
 
 
-class KnownHosts:
-    """The host keys of one known_hosts file. A missing file has no keys, and an unreadable file raises OSError.
+class _EntryIndex:
+    """Finds entries by a name of the form `name` or `[name]:port`. Once it is filled, all threads may share it."""
 
-    With `text`, that text is parsed instead of the file, and `path` only says in messages where it came from.
+    def __init__(self) -> None:
+        self._by_name: dict[str, list[HostKeyEntry]] = {}
+        self._patterns: list[tuple[list[str], HostKeyEntry]] = []
+        self._hashed: list[tuple[bytes, bytes, HostKeyEntry]] = []
+        """The salt, the hash and the entry of each line whose name is not known yet."""
+        self._hashed_names: set[str] = set()
+        """The names that have been compared with `_hashed`."""
+        self._lock = threading.Lock()
+
+    def add(self, names_field: str, entry: HostKeyEntry) -> None:
+        names = names_field.lower()
+        if names.startswith("|1|"):
+            with suppress(ValueError):
+                salt, digest = (b64decode(part) for part in names_field.removeprefix("|1|").split("|"))
+                self._hashed.append((salt, digest, entry))
+        elif any(character in names for character in "*?!"):
+            self._patterns.append((names.split(","), entry))
+        else:
+            for name in names.split(","):
+                self._by_name.setdefault(name, []).append(entry)
+
+    def find(self, name: str) -> list[HostKeyEntry]:
+        self._reveal_hashed_entries(name)
+        matching = [entry for patterns, entry in self._patterns if matches_patterns(name, patterns)]
+        return [*self._by_name.get(name, ()), *matching]
+
+    def _reveal_hashed_entries(self, name: str) -> None:
+        """Move the hashed entries of a name to `_by_name`.
+
+        Each line has its own salt, so the name must be hashed once for each line. A line stands for only one name.
+        """
+        with self._lock:
+            if name in self._hashed_names:
+                return
+            self._hashed_names.add(name)
+
+            encoded, others = name.encode(), []
+            for line in self._hashed:
+                salt, digest, entry = line
+                if hmac.digest(salt, encoded, "sha1") == digest:
+                    self._by_name.setdefault(name, []).append(entry)
+                else:
+                    others.append(line)
+            self._hashed = others
+
+
+class KnownHosts:
+    """The host keys of one known_hosts file. A missing file has no keys.
+
+    An unreadable file raises OSError, and one that is too large LimitExceeded. With `text`, that text is parsed instead
+    of the file, and `path` only says in messages where it came from.
     """
 
     def __init__(self, path: Path, *, text: str | None = None) -> None:
         self.path = path
-        self._plain: dict[str, list[HostKeyEntry]] = {}
-        self._hashed: list[tuple[bytes, bytes, HostKeyEntry]] = []
-        self._patterns: list[tuple[list[str], HostKeyEntry]] = []
+        # The kinds of lines are apart, so that a search for one kind hashes no name for the lines of another.
+        self._trusted = _EntryIndex()
+        self._revocations = _EntryIndex()
+        self._authorities = _EntryIndex()
         self._revoked: set[str] = set()
-        try:
-            text = path.read_text(encoding="utf-8", errors="replace") if text is None else text
-        except FileNotFoundError:
-            return
+
+        if text is None:
+            try:
+                with path.open("rb") as file:
+                    data = user_files.read_stream(file, str(path), user_files.KNOWN_HOSTS)
+            except FileNotFoundError:
+                return
+            text = data.decode(errors="replace")
         for number, line in enumerate(text.splitlines(), 1):
             self._add_line(line.split(), number)
 
@@ -59,7 +117,15 @@ class KnownHosts:
 
     def entries(self, name: str, port: int) -> list[HostKeyEntry]:
         """Return the entries with host keys for a name or address at a port, including revoked keys."""
-        return [entry for entry in self._find_entries(format_known_hosts_name(name, port)) if not entry.authority]
+        return self.trusted_entries(name, port) + self.revoked_entries(name, port)
+
+    def trusted_entries(self, name: str, port: int) -> list[HostKeyEntry]:
+        """Return the entries without a marker for a name or address at a port."""
+        return self._trusted.find(format_known_hosts_name(name, port))
+
+    def revoked_entries(self, name: str, port: int) -> list[HostKeyEntry]:
+        """Return the entries that are marked `@revoked` for a name or address at a port."""
+        return self._revocations.find(format_known_hosts_name(name, port))
 
     def authorities(self, name: str, port: int) -> list[HostKeyEntry]:
         """Return the entries of the CAs for a name or address.
@@ -67,19 +133,12 @@ class KnownHosts:
         As in OpenSSH, an entry without a port applies to every port.
         """
         names = dict.fromkeys([format_known_hosts_name(name, port), name.lower()])
-        return [entry for known in names for entry in self._find_entries(known) if entry.authority]
+        return [entry for known in names for entry in self._authorities.find(known)]
 
     @property
     def revoked(self) -> frozenset[str]:
         """The keys that are marked `@revoked`, for any name."""
         return frozenset(self._revoked)
-
-    def _find_entries(self, name: str) -> list[HostKeyEntry]:
-        """Return all entries whose names, hash or patterns match `name`, which has the form `name` or `[name]:port`."""
-        entries = list(self._plain.get(name, ()))
-        entries += [entry for salt, digest, entry in self._hashed if _hash_name(salt, name) == digest]
-        entries += [entry for patterns, entry in self._patterns if matches_patterns(name, patterns)]
-        return entries
 
     def _add_line(self, fields: list[str], number: int) -> None:
         """Index the key in one line by the line's names. Comments and malformed lines are skipped.
@@ -97,22 +156,11 @@ class KnownHosts:
         entry = HostKeyEntry(f"{key_type} {key_text}", number, revoked, authority, " ".join(fields[3:]))
         if revoked:
             self._revoked.add(entry.key)
-
-        names = names_field.lower()
-        if names.startswith("|1|"):
-            self._add_hashed_entry(names_field, entry)
-        elif any(character in names for character in "*?!"):
-            self._patterns.append((names.split(","), entry))
+            self._revocations.add(names_field, entry)
+        elif authority:
+            self._authorities.add(names_field, entry)
         else:
-            for name in names.split(","):
-                self._plain.setdefault(name, []).append(entry)
-
-    def _add_hashed_entry(self, field: str, entry: HostKeyEntry) -> None:
-        try:
-            salt, digest = (b64decode(part) for part in field.removeprefix("|1|").split("|"))
-        except ValueError:
-            return
-        self._hashed.append((salt, digest, entry))
+            self._trusted.add(names_field, entry)
 
 
 def format_known_hosts_name(name: str, port: int) -> str:
@@ -131,10 +179,6 @@ def merge_lines(preferred: Sequence[str], others: Sequence[str]) -> list[str]:
     known = {name for line in preferred for name in list_names_in_line(line)}
     added = (line for line in others if line not in preferred and known.isdisjoint(list_names_in_line(line)))
     return [*preferred, *added]
-
-
-def _hash_name(salt: bytes, name: str) -> bytes:
-    return hmac.digest(salt, name.encode(), "sha1")
 
 
 def matches_patterns(name: str, patterns: Sequence[str]) -> bool:

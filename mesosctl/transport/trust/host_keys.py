@@ -107,7 +107,8 @@ class TrustedKeys:
         source has a trusted key, the result has the CAs for the server instead.
         """
         location = (endpoint.address, endpoint.port)
-        keys, revoked = _find_keys(self._cluster_known_hosts, *location)
+        keys = _find_trusted_keys(self._cluster_known_hosts, *location)
+        revoked = _find_revoked_keys(self._cluster_known_hosts, *location)
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
         # `endpoint.host_keys` has the keys from the inventory, but also the keys from the cluster's known_hosts file.
         # If a key is in that file, use the file's entry, so that messages point to the file and not to the inventory.
@@ -121,9 +122,9 @@ class TrustedKeys:
         locations = [(endpoint.host_key_alias, Ssh().port), location] if endpoint.host_key_alias else [location]
         for name, port in locations:
             for known_hosts in known_hosts_files:
-                file_keys, file_revoked = _find_keys(known_hosts, name, port)
-                keys = keys or file_keys
-                revoked += file_revoked
+                # With hashed names, searching a file costs one hash for each line. So stop at the first source.
+                keys = keys or _find_trusted_keys(known_hosts, name, port)
+                revoked += _find_revoked_keys(known_hosts, name, port)
         if keys:
             return StoredKeys(keys, revoked)
 
@@ -170,14 +171,12 @@ def _run_known_hosts_command(command: tuple[str, ...], timeout: float) -> KnownH
     return KnownHosts(Path(command[0]), text=result.stdout)
 
 
-def _find_keys(known_hosts: KnownHosts | None, name: str, port: int) -> tuple[list[HostKey], list[HostKey]]:
-    """Return the trusted and the revoked keys of a server in a known_hosts file."""
-    if known_hosts is None:
-        return [], []
-    entries = known_hosts.entries(name, port)
-    trusted = [entry for entry in entries if not entry.revoked]
-    revoked = [entry for entry in entries if entry.revoked]
-    return _parse_entries(known_hosts, trusted), _parse_entries(known_hosts, revoked)
+def _find_trusted_keys(known_hosts: KnownHosts | None, name: str, port: int) -> list[HostKey]:
+    return _parse_entries(known_hosts, known_hosts.trusted_entries(name, port)) if known_hosts else []
+
+
+def _find_revoked_keys(known_hosts: KnownHosts | None, name: str, port: int) -> list[HostKey]:
+    return _parse_entries(known_hosts, known_hosts.revoked_entries(name, port)) if known_hosts else []
 
 
 def _parse_entries(known_hosts: KnownHosts, entries: Sequence[HostKeyEntry]) -> list[HostKey]:
