@@ -56,7 +56,7 @@ class AnsibleInventory:
         return {
             "all": {
                 "children": [*GROUPS.values(), "ungrouped"],
-                "vars": {"mesosctl_inventory": str(cluster.path.absolute())},
+                "vars": {"mesosctl_inventory": _mark_as_text(str(cluster.path.absolute()))},
             },
             "ungrouped": {"hosts": [host.name for host in cluster.hosts if not host.roles]},
             **groups,
@@ -86,6 +86,8 @@ class AnsibleInventory:
         operator_key = self._state.operator_key
         if key := ssh.key or (operator_key if operator_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
+        host_variables = {name: _mark_as_text(value) for name, value in host_variables.items()}
+
         if ssh.password:
             host_variables["ansible_password"] = _build_secret_lookup(ssh.password)
 
@@ -210,6 +212,12 @@ def _find_default_keys() -> list[Path]:
     or a new host does not accept the cluster's key. So the default keys must be passed explicitly too.
     """
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
+
+
+def _mark_as_text(value: object) -> object:
+    """Return a variable's value in a form that Ansible will not evaluate as a Jinja template."""
+    looks_like_template = isinstance(value, str) and any(start in value for start in ("{{", "{%", "{#"))
+    return {"__ansible_unsafe": value} if looks_like_template else value
 
 
 def _build_secret_lookup(secret: Secret) -> str:
