@@ -64,7 +64,7 @@ from mesosctl.operations.proxy_gate import LoginRefusal
 from mesosctl.problems.accepted import Accepted
 from mesosctl.problems.refusals import SafetyRefusal
 from mesosctl.settings.problem import InvalidInventory
-from mesosctl.support import work_clock
+from mesosctl.support import user_files, work_clock
 from mesosctl.tasks import STAGES, Stage
 from mesosctl.transport.logins.prompts import Purpose, current_prompts
 lazy from mesosctl.engine.catch_up import catch_up, is_cache_incomplete, separate_state_folder
@@ -391,12 +391,12 @@ class Session(Events):
         return questions.offer(question)
 
     def offer_inventory(self, question: str, text: bytes) -> None:
-        before = self.cluster.path.read_bytes()
+        before = user_files.read_bytes(self.cluster.path, user_files.SETTINGS)
         if not (self._may_offer_inventory and questions.offer(question)):
             return
 
         # The operator may have edited the file while the question was open.
-        if self.cluster.path.read_bytes() == before:
+        if user_files.read_bytes(self.cluster.path, user_files.SETTINGS) == before:
             edit.write(self.cluster.path, text)
         raise PlanOutdated(f"{self.cluster.path.name} was edited, so the plan is made again")
 

@@ -64,6 +64,7 @@ _KEYS_WITHOUT_FIELD = (
     ),
 )
 """The two keys of an entry that are declared here. All other keys are declared on the fields of `Host`."""
+_MAX_SUGGESTIONS = 10
 _MISPLACED_KEYS = {
     name: f"a host can have its own `{name}` only in the top-level `hosts` (mesosctl explain docs/inventory.md)"
     for name in _ONLY_IN_HOSTS
@@ -111,13 +112,14 @@ def _collect_addresses(
     `by_name_or_address` has all hosts of the cluster.
     """
     addresses: dict[str, str] = {}
+    hosts_by_given_address: dict[str, str] = {}
     for name, values in entries.items():
         address = values.get("address")
         if not address:
             continue
 
         # The names of the hosts that already have this address.
-        holders = [other for other, other_address in addresses.items() if other_address == address]
+        holders = [hosts_by_given_address[address]] if address in hosts_by_given_address else []
         if address in by_name_or_address:
             holders.append(by_name_or_address[address].name)
 
@@ -129,6 +131,7 @@ def _collect_addresses(
             reader.report_at_path((KEY, name, "address"), f"`{min(others)}` has the same address {address}")
         elif name in by_name_or_address:
             addresses[by_name_or_address[name].name] = address
+            hosts_by_given_address[address] = by_name_or_address[name].name
     return addresses
 
 
@@ -157,12 +160,14 @@ def _resolve_members(
             yield from (by_name_or_address[word] for word in host_words)
             continue
 
+        # Each suggestion compares the name with every host.
+        is_among_first = len(reader.findings) < _MAX_SUGGESTIONS
         reader.report_at_path(
             (KEY, name, "hosts", str(index)) if is_set else (KEY, name),
             f"the inventory has no host `{unknown}`",
             involved=((KEY, name, "hosts"), ("hosts",)),
             expected="a host's name or address" if is_set else "a host's name or address, or a set with `hosts: […]`",
-            suggestion=find_closest_match(unknown, by_name_or_address),
+            suggestion=find_closest_match(unknown, by_name_or_address) if is_among_first else "",
         )
 
 

@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from mesosctl.inventory.masked_line import MASK, MaskedLine
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import RawProblem, SettingsReader
@@ -19,17 +20,8 @@ LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Matches the line ends of YAML 1.1."""
 _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
 """Matches the characters that YAML 1.1 forbids."""
-# These patterns find possible secrets in a line, even if the line is not valid YAML. One kind of secret is the value of
-# a key such as `password`, unless the value is only a reference (`env:` or `file:`). In block style that value extends
-# to the end of the line, and in braces it ends at a comma or brace. The others are a URL's password and its query.
-# The patterns are only compiled when needed, so that reading a valid inventory stays fast.
-_SECRET_KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
-_SECRET_IN_BLOCK_STYLE = _SECRET_KEY + r"(?P<secret>[^\s#{\[&*].*)"
-_SECRET_IN_FLOW_STYLE = _SECRET_KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
-_URL_PASSWORD = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
-_URL_QUERY = r"""://[^\s?]*\?(?P<secret>[^\s"'}\]]+)"""
-_MASK = "***"
 _MAX_REPORTED_CHARACTERS = 10
+_MAX_SOURCE_WIDTH = 160
 
 
 class Source:
@@ -50,6 +42,7 @@ class Source:
 
         The rest of that line is never shown, even if the patterns above do not recognize the secret.
         """
+        self._masked_lines: dict[int, MaskedLine] = {}
         self.text: str | None = None
 
         try:
@@ -80,12 +73,14 @@ class Source:
         if unplaced.mark.line > len(self.lines):
             column = len(text) + 1
 
-        # Cut the line off at a known secret, and then mask anything else that looks like a secret. `caret` is the
-        # position in the masked line that the error message will point to. It counts from 0, whereas columns count from
-        # 1.
-        visible_length = self._hidden.get((self.file, line), len(text) + 1) - 1
-        visible_text = text[:visible_length] + (_MASK if visible_length < len(text) else "")
-        source, caret = mask_secrets_in_line(visible_text, caret=column - 1)
+        # Cut the line off at a known secret, and then mask anything else that looks like a secret. This is done once,
+        # because a file of JSON may have all its problems in one line.
+        if line not in self._masked_lines:
+            visible_length = self._hidden.get((self.file, line), len(text) + 1) - 1
+            self._masked_lines[line] = MaskedLine(text[:visible_length] + (MASK if visible_length < len(text) else ""))
+        masked = self._masked_lines[line]
+
+        source, caret = _cut_around(masked.text, masked.locate(column - 1))
         return InventoryProblem(
             severity=unplaced.severity,
             file=self.path,
@@ -107,27 +102,14 @@ def place_problems(sources: Sequence[Source], unplaced: Iterable[RawProblem]) ->
     return tuple(sorted(problems, key=lambda item: (paths.index(item.file), item.line, item.column, item.message)))
 
 
+def _cut_around(line: str, caret: int) -> tuple[str, int]:
+    """Return the part of a line that is shown, and the index in that part of the character at the index `caret`."""
+    # Centre the caret, unless the part would then extend beyond either end of the line.
+    start = max(0, min(caret - _MAX_SOURCE_WIDTH // 2, len(line) - _MAX_SOURCE_WIDTH))
+    return line[start : start + _MAX_SOURCE_WIDTH], caret - start
+
+
 def _find_end_mark(before: str) -> Mark:
     """Return the position right after a text."""
     lines = LINE_BREAK.split(before)
     return Mark(len(lines), len(lines[-1]) + 1)
-
-
-def mask_secrets_in_line(line: str, caret: int) -> tuple[str, int]:
-    """Return the line with everything masked that may be a secret, and the new value of `caret`.
-
-    `caret` is the index of the character that the error points to. Masking changes the line's length, so the index is
-    adjusted to stay on that character. If the character itself is masked, the index moves to the start of the mask.
-    """
-    key_pattern = _SECRET_IN_FLOW_STYLE if "{" in line else _SECRET_IN_BLOCK_STYLE
-    for pattern in (key_pattern, _URL_PASSWORD, _URL_QUERY):
-        position = 0
-        while match := re.compile(pattern).search(line, position):
-            start, end = match.span("secret")
-            line = line[:start] + _MASK + line[end:]
-            if caret >= end:
-                caret += len(_MASK) - (end - start)
-            elif caret > start:
-                caret = start
-            position = start + len(_MASK)
-    return line, min(caret, len(line))

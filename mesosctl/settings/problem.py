@@ -14,9 +14,6 @@ from mesosctl.errors import InventoryError, Severity
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import printable_line
 
-MAX_SOURCE_WIDTH = 160
-"""The most characters of a source line that are shown. A longer line is cut down to the part around the caret."""
-
 
 @frozen(kw_only=True)
 class InventoryProblem:
@@ -33,13 +30,13 @@ class InventoryProblem:
     suggestion: str = ""
     """The nearest valid name or value."""
     source: str = ""
-    """The text of the line in the file. Anything in it that looks like a secret is masked."""
+    """The line of the file, or the part of a long line around `column`. Anything that may be a secret is masked."""
     caret: int = 0
     """The index in `source` of the character that `column` refers to."""
 
     @property
     def place(self) -> str:
-        return f"{self.file}:{self.line}:{self.column}" if self.line else str(self.file)
+        return printable_line(f"{self.file}:{self.line}:{self.column}" if self.line else str(self.file))
 
     @property
     def summary(self) -> str:
@@ -81,7 +78,7 @@ class InvalidInventory(InventoryError):
         self.problems = tuple(problems)
         count = sum(problem.severity is Severity.ERROR for problem in self.problems)
         details = "\n".join(str(p) for p in self.problems if p.severity is Severity.ERROR)
-        super().__init__(f"{count} error{'s' if count != 1 else ''}\n{details}", where=str(file))
+        super().__init__(f"{count} error{'s' if count != 1 else ''}\n{details}", where=printable_line(str(file)))
 
 
 def find_closest_match(word: str, choices: Iterable[str], *, min_similarity: float = 0.7) -> str:
@@ -97,10 +94,6 @@ def find_closest_match(word: str, choices: Iterable[str], *, min_similarity: flo
 
 def _format_source_with_caret(source: str, caret: int) -> tuple[str, str]:
     """Return two lines: the source line, made safe for a terminal, and a line with a caret under the position."""
-    if len(source) > MAX_SOURCE_WIDTH:
-        # Centre the caret, unless the part that is shown would then extend beyond either end of the line.
-        start = max(0, min(caret - MAX_SOURCE_WIDTH // 2, len(source) - MAX_SOURCE_WIDTH))
-        source, caret = source[start : start + MAX_SOURCE_WIDTH], caret - start
     shown = printable_line(source)
     return shown, "".join(_make_padding(c) for c in shown[:caret]) + "^"
 

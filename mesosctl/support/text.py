@@ -85,6 +85,8 @@ def prefix_lines(prefix: str, text: str) -> str:
 
 def printable_line(text: str) -> str:
     """Return the text as one line of the same length, with a placeholder for each control character except tabs."""
+    if text.isprintable():
+        return text
     return "".join(c if c == "\t" or c.isprintable() else "\N{REPLACEMENT CHARACTER}" for c in text)
 
 

@@ -6,7 +6,7 @@ Messages end up in the logs of pipelines, so a suggestion never shows a value th
 import json
 import re
 
-from mesosctl.inventory.source import mask_secrets_in_line
+from mesosctl.inventory.masked_line import MaskedLine
 
 _MAX_WIDTH = 200
 """A longer line or value is not repeated in a message."""
@@ -26,7 +26,7 @@ def quote(text: str) -> str:
 
 def can_show(line: str) -> bool:
     """Return whether a line of YAML is short enough for a message, and has nothing that looks like a secret."""
-    return len(line) <= _MAX_WIDTH and mask_secrets_in_line(line, caret=0)[0] == line
+    return len(line) <= _MAX_WIDTH and MaskedLine(line).text == line
 
 
 def format_entry(start: str, value: str) -> str:

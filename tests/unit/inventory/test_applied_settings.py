@@ -10,8 +10,8 @@ import yaml
 from mesosctl.inventory import applied
 from mesosctl.inventory.effective import list_effective_settings
 from mesosctl.inventory.load import load_inventory
+from mesosctl.inventory.masked_line import MaskedLine
 from mesosctl.inventory.resolve import resolve_cluster
-from mesosctl.inventory.source import mask_secrets_in_line
 from mesosctl.model.applied_settings import AppliedValue, parse_applied_settings
 from mesosctl.tasks import COMPONENT_NAMES
 from tests.helpers.toolkit.without_defaults import turn_off_defaults
@@ -77,7 +77,7 @@ def test_a_token_that_an_earlier_release_has_stored_is_not_shown(cli):
 
 
 def test_a_quoted_line_has_no_query_of_a_url():
-    assert mask_secrets_in_line("a: {b: 'https://l.example/?t=7654321'}", 0)[0] == "a: {b: 'https://l.example/?***'}"
+    assert MaskedLine("a: {b: 'https://l.example/?t=7654321'}").text == "a: {b: 'https://l.example/?***'}"
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.problems import Severity
-from mesosctl.settings.problem import InvalidInventory, InventoryProblem
+from mesosctl.settings.problem import InvalidInventory
 from mesosctl.settings.references import list_secret_texts
 from tests.helpers.calls import calls
 
@@ -323,7 +323,7 @@ def test_files_that_cannot_be_read(tmp_path: Path) -> None:
             load_inventory(path)
         (problem,) = error.value.problems
         assert problem.line == 0
-        assert str(path) in str(problem)
+        assert str(path).rstrip("\0") in str(problem)
 
 
 def test_a_large_file_is_refused(tmp_path: Path) -> None:
@@ -354,10 +354,7 @@ def test_the_error_carries_everything(tmp_path: Path) -> None:
 
 
 def test_long_lines_are_cut_around_the_caret() -> None:
-    source = "x" * 300 + "!" + "y" * 300
-    problem = InventoryProblem(
-        severity=Severity.ERROR, file=Path("f"), line=1, column=301, message="m", source=source, caret=300
-    )
+    problem = loaded(f"{{name: {'x' * 300}, !a b: {'y' * 300}}}").problems[-1]
     shown, pointer = str(problem).splitlines()[1:3]
     assert len(shown) < 170
     assert shown[pointer.index("^")] == "!"
