@@ -53,6 +53,6 @@ def _list_items(value: Any) -> list[Any]:
 def _parse_amount(value: Any, unset: float) -> float:
     """Return a number as it is, a duration in seconds, a size in bytes, and `unset` for anything else."""
     amount = parse_duration_seconds(str(value))
-    if match := re.fullmatch(r"(\+?[0-9]*\.?[0-9]+)([KMGT]?)B?", str(value).upper()):
+    if match := re.fullmatch(r"(\+?(?:[0-9]*\.)?[0-9]+)([KMGT]?)B?", str(value).upper()):
         amount = float(match[1]) * 1024 ** " KMGT".index(match[2] or " ")
     return unset if amount is None or (amount == 0 and unset == math.inf) else amount

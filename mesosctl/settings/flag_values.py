@@ -32,9 +32,9 @@ _UNIT_SPELLINGS = {
     **dict.fromkeys(("w", "week"), "weeks"),
 }
 """Mesos' unit for each common spelling."""
-_COMMON_DURATION = rf"([0-9]*\.?[0-9]+) *({'|'.join(_UNIT_SPELLINGS)})"
+_COMMON_DURATION = rf"((?:[0-9]*\.)?[0-9]+) *({'|'.join(_UNIT_SPELLINGS)})"
 _PERIODS = {"hourly": "1hrs", "daily": "24hrs", "weekly": "7days"}
-_DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(MESOS_UNITS)})"
+_DURATION = rf"(?:[0-9]*\.)?[0-9]+({'|'.join(MESOS_UNITS)})"
 
 
 def parse_duration_seconds(text: str) -> float | None:
@@ -84,7 +84,7 @@ KINDS: Mapping[str, ScalarKind] = {
     "boolean": _BooleanFlag(),
     "duration": _MesosDuration(),
     "integer": Text("a whole number", r"[+-]?[0-9]+"),
-    "number": Text("a number", r"[+-]?[0-9]*\.?[0-9]+"),
+    "number": Text("a number", r"[+-]?(?:[0-9]*\.)?[0-9]+"),
     "size": Text("a size such as 32MB, in B, KB, MB, GB, TB", r"[0-9]+[KMGT]?B"),
     "rate": Text("a rate such as 1/10mins", rf"[0-9]+/{_DURATION}"),
     "percentage": Text("a percentage such as 95%", r"[0-9]+(\.[0-9]+)?%"),
@@ -136,7 +136,7 @@ HEADROOM = "gc_disk_headroom"
 
 def exceeds_whole_disk(headroom: str) -> bool:
     """Whether a value of the agent's flag `HEADROOM` is above 1, as a percentage would be."""
-    return bool(re.fullmatch(r"\+?[0-9]*\.?[0-9]+", headroom)) and float(headroom) > 1
+    return bool(re.fullmatch(r"\+?(?:[0-9]*\.)?[0-9]+", headroom)) and float(headroom) > 1
 
 
 CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": ""}

@@ -21,7 +21,7 @@ _UNITS_FOR_PEOPLE = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
 
 def parse_mesos_duration(text: str) -> float:
     """Parse "1.5hrs", "10secs", "500ms" and so on into seconds. Raises ValueError with Apache Mesos' message."""
-    match = re.fullmatch(r"([+-]?[0-9]*\.?[0-9]+)([a-zA-Z]+)", text.strip())
+    match = re.fullmatch(r"([+-]?(?:[0-9]*\.)?[0-9]+)([a-zA-Z]+)", text.strip())
     if not match:
         raise ValueError(f"Invalid duration '{text}'")
     if match[2] not in MESOS_UNITS:

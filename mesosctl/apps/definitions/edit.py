@@ -15,6 +15,7 @@ from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.clients.added_fields import ADDED_FIELDS
 from mesosctl.errors import UsageError
 from mesosctl.support.file_structure import check_json_limits
+from mesosctl.support.user_files import MAX_DEPTH
 
 Json = dict[str, Any]
 
@@ -151,6 +152,8 @@ def _split_key(key: str) -> list[str]:
         return [first]
     if first in STRING_MAP_FIELDS:
         return [first, rest]
+    if key.count(".") >= MAX_DEPTH:
+        raise UsageError(f"a key that begins with {first} is nested deeper than {MAX_DEPTH} levels")
     return [first, *rest.split(".")]
 
 

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 import mesosctl
-from mesosctl.apps.definitions import files, folders
+from mesosctl.apps.definitions import edit, files, folders
 from mesosctl.engine import audit
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState
@@ -157,6 +157,12 @@ def test_a_long_variable_may_be_used_often(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").write_text("id: a\nargs:\n" + "- ${var.V}\n" * 100)
     (definition,) = files.read(str(tmp_path / "a.yaml"), {"V": "x" * 100_000})
     assert definition.body["args"] == ["x" * 100_000] * 100
+
+
+@pytest.mark.parametrize("word", [f"container{'.a' * 20_000}=1", f"args={DEEP}"], ids=["key", "value"])
+def test_a_deep_assignment_is_refused(word: str) -> None:
+    with pytest.raises(UsageError, match="40 levels"):
+        edit.expand_assignment({}, word)
 
 
 def test_a_known_hosts_file_has_a_limit(tmp_path: Path) -> None:

@@ -7,7 +7,8 @@ import mesosctl
 from tests.helpers.repository.imports import SHARED, imports_of, modules_imported
 
 LAYERS = (
-    {"errors", "support", "__version__"},
+    {"errors", "__version__"},
+    {"support"},
     {"problems"},
     {"settings"},
     {"model", "templates"},
