@@ -68,7 +68,7 @@ class _EntryIndex:
         Each line has its own salt, so the name must be hashed once for each line. A line stands for only one name.
         """
         with self._lock:
-            if name in self._hashed_names:
+            if not self._hashed or name in self._hashed_names:
                 return
             self._hashed_names.add(name)
 
