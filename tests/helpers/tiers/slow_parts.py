@@ -42,12 +42,13 @@ MATRICES = (
 
 OTHER_FOLDERS = {
     "bench/": "tooling",
+    "integration/pages/": "apps",
     "machines/test_clusterd": "clusterd",
     "machines/": "kernels",
     "unit/": "simulations",
     "versions/": "versions",
 }
-"""The part of each module outside those two folders, by the beginning of its path. The first match counts."""
+"""The part of each other module, by the beginning of its path. The first match counts."""
 
 KINDS = {"feature": FEATURES, "matrix": MATRICES}
 MARKS = (*KINDS, *FEATURES, *MATRICES)

@@ -17,8 +17,6 @@ from tests.integration.programs import Programs
 
 __all__ = ["marathon", "programs"]
 
-pytestmark = [pytest.mark.hosts, pytest.mark.browser]
-
 READS = re.compile(r"/v2/logs\?|/files/(read|download)\?")
 
 
@@ -122,7 +120,7 @@ def test_following_continues_when_the_agent_returns(page: Page, task: Task) -> N
     expect(caption(page)).to_contain_text("Following.")
 
 
-@pytest.mark.parametrize("place", ["marathon", "master"])
+@pytest.mark.parametrize("place", [pytest.param("marathon", marks=pytest.mark.slow), "master"])
 def test_earlier_lines_break_no_character_and_repeat_no_line(page: Page, task: Task, place: str) -> None:
     text = make_rows(3100, "€" * 40)
     task.show_stdout(place, text)
@@ -134,6 +132,7 @@ def test_earlier_lines_break_no_character_and_repeat_no_line(page: Page, task: T
     assert log(page).text_content() == text
 
 
+@pytest.mark.slow
 def test_a_character_that_is_half_written_waits_for_its_end(page: Page, task: Task) -> None:
     task.show_stdout("master", "price\n")
     task.append("5 €".encode()[:-1])
@@ -157,13 +156,12 @@ def test_a_search_covers_the_whole_file_and_follows_it(page: Page, task: Task) -
     task.append(b"no match\nrow 123 again")
     expect(log(page)).to_have_text(f"row 123 {'x' * 40} row 123 again")
     expect(log(page).locator("mark")).to_have_count(2)
+    task.stdout.write_text("")
+    expect(log(page)).to_be_empty()
 
 
+@pytest.mark.slow
 def test_a_search_of_a_huge_file_says_what_it_covered(page: Page, task: Task) -> None:
-    def search_less(route: Route) -> None:
-        route.fulfill(response=(response := route.fetch()), body=response.text().replace("2 ** 26", "2 ** 21"))
-
-    page.route("**/excerpts.js", search_less)
     huge = task.sandbox / "huge.log"
     with huge.open("wb") as file:
         file.write(b"needle\n")
@@ -172,9 +170,10 @@ def test_a_search_of_a_huge_file_says_what_it_covered(page: Page, task: Task) ->
     task.browse(huge, file="1")
     expect(log(page)).to_contain_text("the end")
     page.get_by_label("Find in the log").fill("needle")
-    expect(caption(page)).to_contain_text("in the last 2 MiB of 1 GiB. The rest was not searched.")
+    expect(caption(page)).to_contain_text("in the last 64 MiB of 1 GiB. The rest was not searched.")
 
 
+@pytest.mark.slow
 def test_the_log_moves_to_a_new_instance_unless_one_was_chosen(page: Page, marathon: Marathon) -> None:
     post(marathon, "/moving", cmd="echo I am $MESOS_TASK_ID; exec sleep 1000")
     marathon.until_deployed()
@@ -239,6 +238,7 @@ def test_a_download_that_cannot_work_says_why(page: Page, task: Task) -> None:
     assert Path(download.value.path()).read_text() == "content"
 
 
+@pytest.mark.slow
 def test_a_directory_that_is_cut_says_so(page: Page, task: Task) -> None:
     folder = task.sandbox / "many"
     folder.mkdir()

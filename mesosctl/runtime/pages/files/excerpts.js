@@ -146,10 +146,10 @@ export class Search {
     this.remark = "";
   }
 
-  /** Searches the next piece, and returns whether there was any. */
+  /** Searches the next piece, and returns whether the result may have changed. */
   async advance() {
-    let piece = await this.cursor?.peek(SEARCH_PIECE_BYTES);
-    if (!piece) piece = await this.begin();
+    const next = await this.cursor?.peek(SEARCH_PIECE_BYTES);
+    const piece = next ?? (await this.begin());
     this.latest = piece;
     this.cursor.moveAfter(piece);
 
@@ -163,7 +163,7 @@ export class Search {
     this.matches = this.matches.concat(matches).slice(-SHOWN_MATCHES.lines);
     let characters = this.matches.reduce((sum, line) => sum + line.length, 0);
     while (characters > SHOWN_MATCHES.characters && this.matches.length > 1) characters -= this.matches.shift().length;
-    return piece.data !== "";
+    return !next || next.data !== "";
   }
 
   /** Forgets all matches, and returns the first piece to search. */

@@ -36,7 +36,7 @@ export class Viewer {
     this.earlier = h("button", { type: "button", hidden: true, click: () => this.loadEarlier() }, "Load earlier lines");
     this.text = h("pre", { class: "log", tabindex: "0", role: "region", "aria-label": "Log", scroll: () => this.noteScrolling() });
     this.root = h("div", { class: "viewer" },
-      h("div", { class: "tools" }, choices, this.words, h("label", {}, this.follow, "Follow"), h("label", {}, this.wrap, "Wrap"), links),
+      h("div", { class: "tools" }, choices, this.words, h("span", { class: "toggles" }, h("label", {}, this.follow, "Follow"), h("label", {}, this.wrap, "Wrap")), links),
       notices,
       h("figure", {}, h("figcaption", {}, h("span", {}, this.state, " ", this.note), this.earlier), this.text));
 
