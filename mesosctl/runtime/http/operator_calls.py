@@ -83,7 +83,7 @@ def _find_identifiers(part: object) -> Iterator[str]:
     if isinstance(part, ContainerID):
         yield ".".join([*_find_identifiers(part.parent), part.value])
     elif isinstance(part, tuple):
-        for element in part:
+        for element in part[:_MAX_IDENTIFIERS]:
             yield from _find_identifiers(element)
     elif isinstance(part, WireMessage):
         for name in part.__struct_fields__:

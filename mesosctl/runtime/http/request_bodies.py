@@ -70,13 +70,13 @@ async def enforce_limits(request: web.Request, handler: Handler) -> web.StreamRe
 
     route = route_path(request)
     media = request.content_type if route.endswith(_MESOS_APIS) else MediaType.JSON
-    if media == MediaType.RECORDIO or route.endswith(agent_protocol.PATH):
-        return await handler(request)  # `read_records` checks each record of a stream
-
+    is_stream = media == MediaType.RECORDIO or route.endswith(agent_protocol.PATH)
     limits = request.config_dict[_LIMITS]
     try:
-        request[_BODY] = await _receive_body(request, limits)
-        if media != MediaType.PROTOBUF:  # `read_message` checks protobuf, for which it needs the message's type
+        # `read_records` checks each record of a stream. `read_message` checks protobuf, which takes the message's type.
+        if not is_stream:
+            request[_BODY] = await _receive_body(request, limits)
+        if not is_stream and media != MediaType.PROTOBUF:
             await read_body(request, limits.check_json)
         return await handler(request)
     except Exception:

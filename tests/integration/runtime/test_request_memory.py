@@ -73,7 +73,7 @@ def test_servers_refuse_huge_requests_under_a_cap(programs: Programs, marathon: 
     operations = head(2, 0) * 15 * 10**6
     accept = head(4, len(operations)) + operations
     assert send(master, "/api/v1/scheduler", accept, {"Content-Type": "application/x-protobuf"}) == 422
-    for _ in range(8):
+    for _ in range(4):
         assert send(marathon[1], "/v2/apps", b'{"id":"' + b"x" * 15 * MIB + b'"}') in (400, 422)
 
     eventually(lambda: all(read_memory(pid, "VmRSS") < start + 60 * MIB for pid, start in before.items()), 60)

@@ -185,6 +185,22 @@ def test_a_long_url_or_header_is_refused(program: str) -> None:
     run_against(program, scenario)
 
 
+def test_the_masters_older_routes_have_the_limits_of_its_calls() -> None:
+    machines = [{"hostname": f"h{number}"} for number in range(10_001)]
+    schedule = {"windows": [{"machine_ids": machines, "unavailability": {"start": {"nanoseconds": 1}}}]}
+
+    async def scenario(send: Send) -> None:
+        for method, path, body in [
+            ("PUT", "/weights", [{"role": "a", "weight": 2}] * 10_001),
+            ("POST", "/machine/up", machines),
+            ("POST", "/maintenance/schedule", schedule),
+        ]:
+            status, text = await send(method, path, json.dumps(body).encode())
+            assert (status, "the limit 'list_length' is 10000" in text) == (422, True)
+
+    run_against("master", scenario)
+
+
 def test_an_error_does_not_repeat_a_large_body() -> None:
     async def scenario(send: Send) -> None:
         status, text = await send("PUT", "/weights", json.dumps([{"role": "x" * 100_000}]).encode())

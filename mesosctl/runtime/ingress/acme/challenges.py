@@ -45,7 +45,9 @@ class ChallengeServer:
         settings = self._settings()
         # The folder "empty" is HAProxy's chroot.
         socket = Path(settings.run_dir, "empty", CHALLENGE_SOCKET)
-        runner = web.ServerRunner(web.Server(self._handle_challenge, access_log=None), shutdown_timeout=1)
+        # No body is ever read, but aiohttp would still unpack a compressed one.
+        server = web.Server(self._handle_challenge, access_log=None, auto_decompress=False)
+        runner = web.ServerRunner(server, shutdown_timeout=1)
         await runner.setup()
         try:
             await web.UnixSite(runner, socket).start()

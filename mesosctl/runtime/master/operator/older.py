@@ -80,7 +80,7 @@ def build_routes(context: MasterContext) -> list[web.RouteDef]:
 
 async def _set_quota(context: MasterContext, request: web.Request) -> int:
     error_formats = "Failed to parse set quota request JSON '{}'", "Failed to validate set quota request JSON '{}'"
-    quota_request = await _read_json(request, partial(from_value, QuotaRequest), *error_formats)
+    quota_request = await _read_json(context, request, partial(from_value, QuotaRequest), *error_formats)
     return await quota.set_role_quota(context, quota_request)
 
 
@@ -94,12 +94,16 @@ async def _update_weights(context: MasterContext, request: web.Request) -> int:
         "Failed to parse update weights request JSON ('{}')",
         "Failed to convert weights JSON array to protobuf ('{}')",
     )
-    weights = await _read_json(request, partial(decode_message_array, WeightInfo), *error_formats)
+    weights = await _read_json(context, request, partial(decode_message_array, WeightInfo), *error_formats)
     return await quota.set_role_weights(context, weights)
 
 
 async def _read_json(
-    request: web.Request, convert: Callable[[object], T], parse_error_format: str, convert_error_format: str
+    context: MasterContext,
+    request: web.Request,
+    convert: Callable[[object], T],
+    parse_error_format: str,
+    convert_error_format: str,
 ) -> T:
     """Parse a request's JSON body, pass the value to `convert`, and return the result.
 
@@ -116,7 +120,18 @@ async def _read_json(
         except DecodeError as error:
             raise Refusal(400, f"{error_format.format(body.decode('utf-8', 'replace'))}: {error}") from None
 
-    return _add_to_audit(request, await read_body(request, read))
+    return await _read_arguments(context, request, read)
+
+
+async def _read_arguments(context: MasterContext, request: web.Request, read: Callable[[bytes], T]) -> T:
+    """Return `read(body)`, and describe it in the audit log. It has the same limits as a call of the operator API."""
+
+    def read_and_check(body: bytes) -> T:
+        arguments = read(body)
+        check_limits(arguments, context.master.state.options.limits)
+        return arguments
+
+    return _add_to_audit(request, await read_body(request, read_and_check))
 
 
 def _add_to_audit(request: web.Request, arguments: T) -> T:
@@ -129,16 +144,16 @@ def _add_to_audit(request: web.Request, arguments: T) -> T:
 
 
 async def _update_schedule(context: MasterContext, request: web.Request) -> int:
-    schedule = await read_body(request, lambda body: from_value(Schedule, parse(body)))
-    return await maintenance.replace_schedule(context, _add_to_audit(request, schedule))
+    schedule = await _read_arguments(context, request, lambda body: from_value(Schedule, parse(body)))
+    return await maintenance.replace_schedule(context, schedule)
 
 
 async def _change_machines(
     act: Callable[[MasterContext, tuple[MachineID, ...]], Awaitable[int]], context: MasterContext, request: web.Request
 ) -> int:
     """Read a JSON list of machines from the request, and take them down or bring them up with `act`."""
-    machines = await read_body(request, lambda body: decode_message_array(MachineID, parse(body)))
-    return await act(context, _add_to_audit(request, machines))
+    machines = await _read_arguments(context, request, lambda body: decode_message_array(MachineID, parse(body)))
+    return await act(context, machines)
 
 
 async def _teardown(context: MasterContext, request: web.Request) -> int:
@@ -155,13 +170,9 @@ async def _perform_form_operation(
     """
 
     form = await read_form(request)
-
-    def read(_: bytes) -> tuple[AgentID, Offer.Operation]:
-        agent_id, operation = AgentID(_require_field(form, "slaveId")), make_operation(form)
-        check_limits(operation, context.master.state.options.limits)
-        return agent_id, operation
-
-    agent_id, operation = _add_to_audit(request, await read_body(request, read))
+    agent_id, operation = await _read_arguments(
+        context, request, lambda _: (AgentID(_require_field(form, "slaveId")), make_operation(form))
+    )
     return perform_operation(context, agent_id, operation)
 
 

@@ -63,9 +63,9 @@ class _FieldLimits(NamedTuple):
     text: InputLimit
 
 
-def check_limits(call: msgspec.Struct, limits: ServerLimits) -> None:
-    """Raise Refusal (422) at the first field of a call that is over its limit."""
-    _CallCheck(limits).check_message(call)
+def check_limits(call: object, limits: ServerLimits) -> None:
+    """Raise Refusal (422) at the first field that is over its limit. `call` is a message, or a tuple of messages."""
+    _CallCheck(limits).check_value(call, _FieldLimits("body", LIST_LENGTH, TEXT_LENGTH))
 
 
 class _CallCheck:
@@ -75,24 +75,24 @@ class _CallCheck:
         self._limits = limits
         self._sums: Counter[InputLimit] = Counter()
 
-    def check_message(self, message: msgspec.Struct) -> None:
+    def _check_message(self, message: msgspec.Struct) -> None:
         for field, value in zip(_look_up_field_limits(type(message)), msgspec.structs.astuple(message), strict=True):
             if value:
-                self._check_value(value, field)
+                self.check_value(value, field)
 
-    def _check_value(self, value: object, field: _FieldLimits) -> None:
+    def check_value(self, value: object, field: _FieldLimits) -> None:
         """Check a value and everything nested in it. `value` is the content of `field`, or one entry of that
         content.
         """
         if type(value) is str:
             self._require_within_limit(field.text, len(value), field)
         elif isinstance(value, msgspec.Struct):
-            self.check_message(value)
+            self._check_message(value)
         elif isinstance(value, tuple | dict):
             self._require_within_limit(field.entries, self._count_entries(field.entries, len(value)), field)
             items = (*value, *value.values()) if isinstance(value, dict) else value  # a map's keys are checked too
             for item in items:
-                self._check_value(item, field)
+                self.check_value(item, field)
 
     def _count_entries(self, limit: InputLimit, entries: int) -> int:
         """Return the number to compare with `limit`, for a list with this many `entries`.
