@@ -222,8 +222,8 @@ def test_a_job_s_log_quotes_stderr_and_moves_to_the_next_run(page: Page, maratho
 def test_a_download_that_cannot_work_says_why(page: Page, task: Task) -> None:
     folder = task.sandbox / "downloads"
     folder.mkdir()
-    for name in (b"latin1-caf\xe9.txt", b"secret", b"plain"):
-        (folder / os.fsdecode(name)).write_text("content")
+    for raw_name in (b"latin1-caf\xe9.txt", b"secret", b"plain"):
+        (folder / os.fsdecode(raw_name)).write_text("content")
 
     def refuse(route: Route) -> None:
         route.fulfill(status=403, body="This login may not read files of this sandbox other than stdout and stderr")
