@@ -179,6 +179,7 @@ def _render_finished_run(run: Run) -> FinishedRun:
     return FinishedRun(
         id=run.id,
         created_at=_format_time(run.created_at),
+        started_at=_format_optional_time(next((task.started_at for task in run.tasks if task.started_at), None)),
         finished_at=_format_optional_time(run.finished_at),
         tasks=tuple(task.id for task in run.tasks),
         planned_at=_format_optional_time(run.planned_at),

@@ -1,6 +1,7 @@
 """The handlers of `/v2/overview` in Marathon's REST API, which summarize the app or pod that `?id=` selects.
 
-The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it.
+The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it. The
+overview of the root group, `?id=/`, lists the disconnected agents instead.
 
 Three kinds of information are costly to get, and therefore have separate paths. For `/v2/overview/usage`, the agents
 spend a second measuring the resources that the instances use. For `/v2/overview/ports`, Marathon connects to the tasks
@@ -17,6 +18,7 @@ from aiohttp import hdrs, web
 
 from mesosctl.runtime.marathon.api.balancers import warn_of_stale_balancers
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag
+from mesosctl.runtime.marathon.api.disconnected_agents import find_disconnected_agents
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.image_warnings import list_image_warnings
 from mesosctl.runtime.marathon.api.names import NameRoutes
@@ -56,6 +58,9 @@ class OverviewRoutes:
 
     async def show(self, request: web.Request) -> web.Response:
         """Respond with the app's diagnosis (its status and the cause), DNS names, VIPs, volumes and warnings."""
+        if request.query.get("id") == "/":
+            return await self._show_cluster(request)
+
         marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)
         dns = self._names.compute_app_names(spec.id)[spec.id] if marathon.has_names else NamedApp()
 
@@ -82,6 +87,13 @@ class OverviewRoutes:
             differing_builds=tuple(marathon.images.list_differing(spec)),
         )
         return make_json_response(request, overview)
+
+    async def _show_cluster(self, request: web.Request) -> web.Response:
+        context, authorization = self._context, request.headers.get(hdrs.AUTHORIZATION)
+        agents = (
+            await find_disconnected_agents(context.marathon, context.master, authorization) if context.master else []
+        )
+        return make_json_response(request, {"disconnectedAgents": agents})
 
     async def ports(self, request: web.Request) -> web.Response:
         marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)

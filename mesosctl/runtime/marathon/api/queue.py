@@ -17,7 +17,7 @@ from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.context import Context, make_shared_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import require_own
-from mesosctl.runtime.marathon.core.structs import QueueItem, UnusedOffer
+from mesosctl.runtime.marathon.core.structs import Condition, QueueItem, UnusedOffer
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute, Resource
 from mesosctl.shared.marathon_model import Pod, RunSpec, app_json, format_version, make_absolute, pod_json
@@ -47,7 +47,10 @@ class Queue:
                 # The diagnosis is sent only on request, because the client library marathon-python fails on unknown
                 # fields.
                 diagnosis = {"diagnosis": marathon.diagnose(item.app)} if "diagnosis" in embed else {}
-                return _render_item(item, with_offers="lastUnusedOffers" in embed) | diagnosis
+                # The item's statistics can be older than its instances, if the app has waited before.
+                waiting = (one for one in marathon.instances(item.app.id) if one.condition is Condition.SCHEDULED)
+                since = max(item.since, min((instance.since for instance in waiting), default=0))
+                return _render_item(item, since, with_offers="lastUnusedOffers" in embed) | diagnosis
 
             return {"queue": LazyList(render_with_diagnosis, marathon.queue())}
 
@@ -70,7 +73,7 @@ class Queue:
         return empty_response(204)
 
 
-def _render_item(item: QueueItem, with_offers: bool) -> Json:
+def _render_item(item: QueueItem, since: float, with_offers: bool) -> Json:
     """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen.
 
     `format_version` formats any time as ISO 8601. It has that name because Marathon's versions are timestamps.
@@ -91,7 +94,7 @@ def _render_item(item: QueueItem, with_offers: bool) -> Json:
         **_render_definition(item.app),
         "count": item.count,
         "delay": {"timeLeftSeconds": int(delay_left), "overdue": delay_left <= 0},
-        "since": format_version(item.since),
+        "since": format_version(since),
         "processedOffersSummary": summary,
     }
     if with_offers:

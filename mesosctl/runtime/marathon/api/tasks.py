@@ -77,7 +77,8 @@ class Tasks:
         """Kill the tasks whose `ids` are in the request's body, and respond with those tasks once the change is stored.
 
         With `?scale=true`, their apps are also scaled down, and the response describes the resulting deployment
-        instead. With `?wipe=true`, the reservations of the instances are removed too.
+        instead, unless `?embed=tasks` asks for the tasks. With `?wipe=true`, the reservations of the instances are
+        removed too.
         """
         marathon = self._context.marathon
         scale, wipe = read_query_flag(request, "scale"), read_query_flag(request, "wipe")
@@ -101,11 +102,9 @@ class Tasks:
         # `TreeAdmission` checks that the caller may change these apps. It returns a deployment only with `scale`.
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
-        return (
-            make_deployment_response(request, deployment)
-            if deployment
-            else make_json_response(request, {"tasks": rendered_tasks})
-        )
+        if deployment and "tasks" not in request.query.getall("embed", []):
+            return make_deployment_response(request, deployment)
+        return make_json_response(request, {"tasks": rendered_tasks})
 
 
 async def make_task_table_response(marathon: Marathon, apps: Iterable[App]) -> web.Response:

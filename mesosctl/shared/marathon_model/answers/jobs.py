@@ -50,6 +50,8 @@ class RunStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 class FinishedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     id: str
     created_at: str
+    started_at: str | None = None
+    """When the first of `tasks` began to run, or None if none did."""
     finished_at: str | None
     tasks: tuple[str, ...] = ()
     planned_at: str | None = None
