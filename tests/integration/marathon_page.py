@@ -1,5 +1,6 @@
 """Marathon's page over a real Marathon, master and agent, and the ways to find its parts."""
 
+import secrets
 from collections.abc import Iterator
 from typing import Any
 
@@ -22,10 +23,19 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Programs]:
         yield programs
 
 
+def start_marathon(marathon: Marathon, programs: Programs) -> None:
+    """Start it with what secrets and persistent volumes need."""
+    keys = programs.folder / "secret-keys"
+    marathon.start(
+        "--disable_ha", f"--secret_keys={keys}", "--mesos_role=apps", "--mesos_authentication_principal=apps"
+    )
+
+
 @pytest.fixture(scope="module")
 def marathon(programs: Programs) -> Iterator[Marathon]:
     made = Marathon(programs.folder, f"127.0.0.1:{programs.master_port}", f"file://{programs.folder / 'state'}")
-    made.start("--disable_ha")
+    (programs.folder / "secret-keys").write_text(secrets.token_hex(32))
+    start_marathon(made, programs)
     made.until(lambda: made.get("/v2/info").json.get("frameworkId"))
     yield made
     made.kill()
@@ -64,6 +74,11 @@ def button(page: Page | Locator, name: str) -> Locator:
 
 def dialog(page: Page) -> Locator:
     return page.get_by_role("dialog")
+
+
+def said(page: Page) -> Locator:
+    """What the page reports after an action."""
+    return page.locator("#said")
 
 
 def notice(page: Page) -> Locator:

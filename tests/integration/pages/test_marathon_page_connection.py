@@ -18,6 +18,7 @@ from tests.integration.marathon_page import (
     page,
     post,
     programs,
+    start_marathon,
 )
 from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
@@ -90,13 +91,13 @@ def test_answers_of_a_proxy_are_explained(
     browser_page.unroute("**/v2/apps?*")
 
 
-def test_shows_a_lost_connection_and_reconnects(browser_page: Page, marathon: Marathon) -> None:
+def test_shows_a_lost_connection_and_reconnects(browser_page: Page, marathon: Marathon, programs: Programs) -> None:
     browser_page.goto(f"http://127.0.0.1:{marathon.port}/")
     expect(browser_page.get_by_text("Live")).to_be_visible()
     marathon.kill()
     expect(browser_page.get_by_role("alert")).to_contain_text("is not responding")
     expect(browser_page.get_by_text("Not connected")).to_be_visible()
-    marathon.start("--disable_ha")
+    start_marathon(marathon, programs)
     expect(browser_page.get_by_role("alert")).to_have_count(0)
     expect(browser_page.get_by_text("Live")).to_be_visible()
 

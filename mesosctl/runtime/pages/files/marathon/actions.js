@@ -1,7 +1,7 @@
 // Actions on apps, pods, tasks, groups and deployments, each with its confirmation.
 
-import { h, number } from "../ui.js";
-import { appPath, change, groupLink, linkTo, parent, podPath, read, WITH_ROLLBACK } from "./api.js";
+import { counted, h, number } from "../ui.js";
+import { appPath, below, change, groupLink, linkTo, parent, podPath, read, WITH_ROLLBACK } from "./api.js";
 import { Basis } from "./basis.js";
 import { ask, show, STAY } from "./dialog.js";
 import { diffFromCurrent } from "./diff.js";
@@ -99,7 +99,7 @@ export async function resume(app, spec) {
   let instances = 0;
   try {
     const { versions } = await read(`${appPath(id)}/versions`);
-    for (const version of versions.sort().reverse().slice(0, 10)) {
+    for (const version of versions.sort().reverse()) {
       ({ instances } = await read(`${appPath(id)}/versions/${version}`));
       if (instances) break;
     }
@@ -156,10 +156,14 @@ export function kill(app, id, tasks, killed) {
     async act(force) {
       // Replacing instances has the dangers of a restart.
       if (!smaller.checked && !(await guard.allows({ restarts: [id] }))) return STAY;
-      const query = smaller.checked ? { scale: true } : {};
-      await change("POST", "v2/tasks/delete", { body: { ids: tasks }, query, force });
+      const query = { scale: smaller.checked, embed: "tasks" };
+      const { tasks: found } = await change("POST", "v2/tasks/delete", { body: { ids: tasks }, query, force });
+      if (!found.length) throw new Error(`${one ? "This instance has" : "These instances have"} already ended. Nothing was changed.`);
+
       killed();
-      return done(app, one ? `Killing ${tasks[0]}.` : `Killing ${number(tasks.length)} instances of ${id}.`);
+      const ended = tasks.length - found.length;
+      const what = found.length === 1 ? found[0].id : `${number(found.length)} instances of ${id}`;
+      return done(app, `Killing ${what}.${ended ? ` ${counted(ended, "instance")} had already ended.` : ""}`);
     },
   });
 }
@@ -192,6 +196,7 @@ export async function applyVersion(app, { id, kind, spec }, other, words) {
 
   async function act(force) {
     const merged = await basis.rebase(wanted);
+    if (merged && (await basis.isStored(wanted))) return done(app, `${id} already has this definition.`);
     if (merged) {
       wanted = merged;
       await showReview(diffFromCurrent(basis.spec, wanted));
@@ -210,15 +215,21 @@ export async function applyVersion(app, { id, kind, spec }, other, words) {
 }
 
 export function createGroup(app, group) {
-  const field = h("input", { id: "group", autocomplete: "off", spellcheck: "false", autofocus: true, value: group === "/" ? "/" : `${group}/` });
+  const prefix = group === "/" ? "/" : `${group}/`;
+  const field = h("input", { id: "group", autocomplete: "off", spellcheck: "false", autofocus: true, value: prefix });
   show({
     title: "New group",
     label: "Create",
     size: "small",
     body: h("p", {}, h("label", { for: "group" }, "Id"), field),
     ready: () => /[^/]$/.test(field.value.trim()),
-    act: (force) => done(app, `Created ${field.value.trim()}.`, change("POST", "v2/groups", { body: { id: field.value.trim() }, force })),
+    act(force) {
+      const typed = field.value.trim();
+      const id = typed.startsWith("/") ? typed : prefix + typed;
+      return done(app, `Created ${id}.`, change("POST", "v2/groups", { body: { id }, force }));
+    },
   });
+  field.setSelectionRange(prefix.length, prefix.length);
 }
 
 export function scaleGroup(app, id) {
@@ -235,7 +246,10 @@ export function scaleGroup(app, id) {
   });
 }
 
-export function destroyGroup(app, id, count) {
+/** `members` are the ids of the apps and pods that the user has seen in the group. */
+export function destroyGroup(app, id, members) {
+  const count = members.length;
+  const known = new Set(members);
   ask({
     title: `Destroy the group ${id}?`,
     text: count ? `Stops and removes the ${count === 1 ? "app or pod" : `${number(count)} apps and pods`} in it. This cannot be undone.` : "The group is empty.",
@@ -243,6 +257,11 @@ export function destroyGroup(app, id, count) {
     kind: "danger",
     typed: id,
     async act(force) {
+      const { diagnoses } = await read("v2/diagnoses");
+      const added = diagnoses.map((each) => each.id).filter((each) => below(id, each) && !known.has(each));
+      for (const each of added) known.add(each);
+      if (added.length) throw new Error(`Someone else has added ${added.join(", ")} to this group. Confirm again to destroy that too.`);
+
       await change("DELETE", `v2/groups${id}`, { force });
       app.say(`Destroying ${id}.`);
       location.hash = groupLink(parent(id));

@@ -5,7 +5,7 @@ import { address, reach } from "../ui.js";
 const BASE = "..";
 const LOCKED = 409;
 /** Keeps the old instances until the new ones work, as `mesosctl app apply` does. */
-const STARTUP_CHECK = { stableSeconds: 5 };
+export const STARTUP_CHECK = { stableSeconds: 5 };
 
 /** Marathon refuses the request. */
 export class Refused extends Error {

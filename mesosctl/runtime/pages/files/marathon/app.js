@@ -4,6 +4,7 @@ import { ago, facts, h, number, selected, state, table } from "../ui.js";
 import { kill } from "./actions.js";
 import { to } from "./api.js";
 import { mayChange } from "./login.js";
+import { isAgentDisconnected } from "./outages.js";
 import { button, crumbs, isHttpName, masterLink, moment, portLink, seconds, shortId, status, taskLinks } from "./parts.js";
 import { drawUsagePlots } from "./plots.js";
 import { loadSubject } from "./subject.js";
@@ -55,6 +56,7 @@ export function appInstances(app, subject) {
 function healthOfTask(app, task) {
   const results = task.healthCheckResults ?? [];
   if (!app.healthChecks?.length) return "no checks";
+  if (isAgentDisconnected(task.slaveId)) return "unknown";
   if (results.some((result) => !result.alive)) return "unhealthy";
   return results.length ? "healthy" : "unknown";
 }
@@ -71,8 +73,11 @@ function ports(app, task) {
   return shown.length ? shown : h("span", { class: "quiet" }, "–");
 }
 
-/** A task that fails its health check is not shown as running. */
-const stateOfTask = (app, task) => (task.state === "TASK_RUNNING" && healthOfTask(app, task) === "unhealthy" ? "unhealthy" : task.state);
+/** A task is not shown as running if its agent is disconnected, or if it fails its health check. */
+function stateOfTask(app, task) {
+  if (isAgentDisconnected(task.slaveId)) return "disconnected";
+  return task.state === "TASK_RUNNING" && healthOfTask(app, task) === "unhealthy" ? "unhealthy" : task.state;
+}
 
 function files(subject, task) {
   const executor = ["", "//cmd"].includes(subject.spec.executor ?? "") ? task.id : `marathon-${task.id}`;

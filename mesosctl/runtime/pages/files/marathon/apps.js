@@ -8,7 +8,7 @@ import { edit, editPod } from "./editor.js";
 import { drawFoundJobs, loadSearchableJobs } from "./jobs.js";
 import { creatableIn, mayChange } from "./login.js";
 import { button, crumbs, healthBar, healthOf, labelLinks, sentence, standing, status, STATUSES } from "./parts.js";
-import { matches } from "./search.js";
+import { exactFirst, matches } from "./search.js";
 import { needs } from "./subject.js";
 
 const MAX_PROBLEMS = 8;
@@ -36,7 +36,8 @@ export const apps = {
     const members = data.rows.filter((each) => below(group, each.id));
     const { text, label, status: chosen } = Object.fromEntries(app.parameters);
     const isMatch = (row) => (!text || matches(text, row)) && (!label || hasLabel(row, label));
-    const searched = members.filter(isMatch);
+    const searched = exactFirst(text, members.filter(isMatch), (row) => row.id);
+    const shown = searched.filter((row) => !chosen || row.status === chosen);
     // The statuses to choose from are those of apps and pods.
     const jobs = chosen ? [] : data.jobs.filter((job) => below(group, job.place) && isMatch(job));
     const isFiltered = Boolean(text || label || chosen);
@@ -45,7 +46,8 @@ export const apps = {
       head(app, group, members),
       isFiltered ? null : problems(members),
       members.length ? totals(app, searched, chosen, label, isFiltered) : null,
-      isFiltered ? results(app, searched.filter((row) => !chosen || row.status === chosen), jobs, group) : isEmpty ? nothing(app, group) : folder(app, data.groups, group, members),
+      shown.length && shown.length < members.length ? h("p", { class: "quiet" }, `Showing ${number(shown.length)} of ${number(members.length)} apps and pods.`) : null,
+      isFiltered ? results(app, shown, jobs, group) : isEmpty ? nothing(app, group) : folder(app, data.groups, group, members),
     ];
   },
 };
@@ -63,7 +65,7 @@ function head(app, group, members) {
     ] : null,
     group !== "/" && mayChange(group) ? [
       members.some((each) => each.kind === "app") ? button("Scale group", "scale-group", () => scaleGroup(app, group)) : null,
-      button("Destroy group", "destroy-group", () => destroyGroup(app, group, members.length), { kind: "danger" }),
+      button("Destroy group", "destroy-group", () => destroyGroup(app, group, members.map((each) => each.id)), { kind: "danger" }),
     ] : null);
   return [group === "/" ? null : crumbs(group), h("div", { class: "head" }, h("h2", {}, group === "/" ? "Applications" : name(group)), tools)];
 }
@@ -128,7 +130,7 @@ function results(app, rows, jobs, group) {
 /** A group as a row, with the sums of all its members. */
 function summed(id, members) {
   const total = (fields, of) => Object.fromEntries(fields.map((field) => [field, sum(members, (each) => of(each)[field])]));
-  const health = total(["unhealthy", "failing", "unserved", "healthy", "running", "old", "missing"], (each) => each.health);
+  const health = total(["unhealthy", "failing", "unserved", "unconfirmed", "healthy", "running", "old", "missing"], (each) => each.health);
   return { id, members, health, ...total(["desired", "running", "cpus", "mem"], (each) => each) };
 }
 

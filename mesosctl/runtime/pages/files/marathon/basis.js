@@ -4,6 +4,7 @@ import { h, withCode } from "../ui.js";
 import { appPath, change, podPath, read, Refused } from "./api.js";
 import { definition } from "./definition.js";
 import { merge } from "./merge.js";
+import { moment } from "./parts.js";
 
 const OUTDATED = 412;
 
@@ -27,6 +28,12 @@ export class Basis {
     return this.spec.version !== seen.version;
   }
 
+  /** Whether Marathon has the definition `wanted` already, as after a save whose answer was lost. */
+  async isStored(wanted) {
+    const { consequences } = await change("POST", "v2/verdict", { body: { [this.isPod ? "pods" : "apps"]: [wanted], force: true } });
+    return consequences.length > 0 && consequences.every(({ action }) => action === "none");
+  }
+
   /** If someone else has changed the app or pod, tells the user, and returns `wanted` with their change. Otherwise returns null. */
   async rebase(wanted) {
     const base = definition(this.spec);
@@ -40,7 +47,7 @@ export class Basis {
 
   /** Shows the notice of someone else's change, with `details`. */
   tell(details) {
-    this.notice.replaceChildren(h("h3", {}, `Someone else changed ${this.spec.id} at ${new Date(this.spec.version).toLocaleString()}`), h("p", {}, withCode(details)));
+    this.notice.replaceChildren(h("h3", {}, `Someone else changed ${this.spec.id} at ${moment(this.spec.version)}`), h("p", {}, withCode(details)));
     this.notice.hidden = false;
     this.notice.scrollIntoView({ block: "nearest" });
   }

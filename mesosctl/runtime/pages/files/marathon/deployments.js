@@ -63,6 +63,7 @@ function card(app, { apps, stuck, ...deployment }) {
       h("h3", {}, only ? h("a", { href: linkTo(only) }, only.id) : ids.length > MAX_APPS ? counted(ids.length, "app") : ids.join(", "), " ", status(stuck ? "stuck" : "deploying")),
       deploymentTools(app, deployment, stuck)),
     apps.slice(0, MAX_APPS).map((each) => [h("p", {}, only ? null : [h("a", { href: linkTo(each) }, each.id), ": "], withCode(sentence(each.deploying.reason))), progress(each)]),
+    apps.length > MAX_APPS ? h("p", { class: "quiet" }, `Showing ${MAX_APPS} of the ${number(apps.length)} apps and pods in progress.`) : null,
     h("details", { "data-key": `steps-${deployment.id}`, open: !apps.length },
       h("summary", { class: "quiet" }, `Step ${number(deployment.currentStep)} of ${number(deployment.totalSteps)}, started `, ago(seconds(deployment.version))),
       h("ol", { class: "steps" }, deployment.steps.map((one, index) => step(deployment, one, index))),

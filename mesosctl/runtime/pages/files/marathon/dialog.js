@@ -71,7 +71,13 @@ export function show({ title, body, label, act, kind = "primary", size = "", rea
     h("form", { submit: go, input: check, novalidate: true }, heading, alert, h("div", { class: "body" }, body), h("div", { class: "buttons" }, extra, cancel, submit)));
   dialog.addEventListener("cancel", (event) => { if (!asked()) event.preventDefault(); });
 
+  // The dialog belongs to the page on which it was opened.
+  const listening = new AbortController();
+  addEventListener("hashchange", () => dialog.open && asked() && dialog.close(), { signal: listening.signal });
+  addEventListener("beforeunload", (event) => leave() === true || event.preventDefault(), { signal: listening.signal });
+
   function closed() {
+    listening.abort();
     dialog.remove();
     const again = opener && document.querySelector(`[data-key="${CSS.escape(opener)}"]`);
     (again ?? document.querySelector("main")).focus({ preventScroll: true });

@@ -6,7 +6,7 @@ import { change, plain, Refused, to, WITH_ROLLBACK } from "./api.js";
 import { Basis } from "./basis.js";
 import { show, STAY } from "./dialog.js";
 import { diffFromCurrent } from "./diff.js";
-import { listMistakes, place } from "./fields.js";
+import { listMistakes, place, WrongShape } from "./fields.js";
 import { Form } from "./form.js";
 import { definition as given } from "./definition.js";
 import { isEqual } from "./merge.js";
@@ -33,6 +33,8 @@ const POD = {
   form: false,
 };
 const text = (definition) => JSON.stringify(definition, null, TAB.length);
+
+const absolute = (id) => `/${String(id).replace(/^\/+|\/+$/g, "")}`;
 
 const askToCorrect = (count) => (count === 1 ? "Please correct the field below." : `Please correct ${count} fields below.`);
 
@@ -99,19 +101,31 @@ function editor(app, kind, shown, group, draft = null) {
     return mistakes.length;
   }
 
+  /** Builds the form, and returns whether it can show the definition. If not, `details` says why. */
+  function buildForm() {
+    details = details.filter((detail) => !(detail instanceof WrongShape));
+    try {
+      form = new Form(definition, Boolean(shown), () => opened?.check());
+      return true;
+    } catch (error) {
+      if (!(error instanceof WrongShape)) throw error;
+      details = [error];
+      return false;
+    }
+  }
+
   function turn(wanted, focus = false) {
     if (wanted !== asForm && !readable()) {
       area.focus();
       return;
     }
     if (form && focusMistake()) return;
-    asForm = wanted;
+    asForm = wanted && buildForm();
     tabs.forEach((tab, index) => {
       tab.setAttribute("aria-selected", String((index === 0) === asForm));
       tab.tabIndex = (index === 0) === asForm ? 0 : -1;
     });
     if (asForm) {
-      form = new Form(definition, Boolean(shown), () => opened?.check());
       panel.replaceChildren(form.root);
     } else {
       area.value = text(definition);
@@ -190,7 +204,16 @@ function editor(app, kind, shown, group, draft = null) {
     const mistakes = focusMistake();
     if (mistakes) throw new Error(askToCorrect(mistakes));
 
-    const id = shown?.id ?? `/${String(definition.id).replace(/^\/+|\/+$/g, "")}`;
+    const id = absolute(definition.id ?? shown.id);
+    if (shown && id !== shown.id) {
+      const errors = [`must stay ${shown.id}; to rename it, create a new one and destroy this one`];
+      throw new Refused(422, { details: [{ path: "/id", errors }] });
+    }
+    if (shown && reviewing && (await basis.isStored({ ...definition, id }))) {
+      app.say(`${id} already has this definition.`);
+      return app.again();
+    }
+
     if (!(await reviewed(id))) return STAY;
     if (!shown) await change("POST", kind.list, { body: definition, force });
     else if (!(await basis.put(definition, { query: { ...kind.query, ...WITH_ROLLBACK }, force }))) return save(false);

@@ -34,6 +34,23 @@ export function setAt(definition, path, value) {
   }
 }
 
+/** The value at `path` is not the list or the object that the form expects. It is also a detail, like Marathon's. */
+export class WrongShape extends Error {
+  constructor(path, message) {
+    super(message);
+    this.path = path;
+    this.errors = [message];
+  }
+}
+
+const shapeOf = (value) => (Array.isArray(value) ? "a list" : value && typeof value === "object" ? "an object" : "text");
+
+/** Returns `value` if it has the shape of `example`. Throws WrongShape. */
+function requireShape(value, example, path) {
+  if (shapeOf(value) !== shapeOf(example)) throw new WrongShape(path, `must be ${shapeOf(example)}`);
+  return value;
+}
+
 let made = 0;
 
 function labelled(label, input, path, { hint = null, className = "field" } = {}) {
@@ -104,7 +121,7 @@ export const row = (cells, remove, words) => h("div", { class: "row" }, cells,
 
 /** Names with values, such as environment variables. Values that are not text (secrets) can only be removed. */
 export function pairs(form, path, words) {
-  const list = Object.entries(valueAt(form.definition, path) ?? {});
+  const list = Object.entries(requireShape(valueAt(form.definition, path) ?? {}, {}, path));
   const box = h("div", { class: "rows", "data-path": path });
 
   /** Marks the rows that an object cannot hold: they would be lost, or would replace another row. */
@@ -128,7 +145,7 @@ export function pairs(form, path, words) {
       const input = (label, place, multiline) => createTextInput(pair[place], (text) => { pair[place] = text; keep(); }, {
         "aria-label": `${label} of ${words} ${index + 1}`, placeholder: label, multiline,
       });
-      const content = typeof pair[1] === "string" ? input("Value", 1, true) : h("code", {}, JSON.stringify(pair[1]));
+      const content = typeof pair[1] === "string" ? input("Value", 1, true) : h("code", {}, pair[1]?.secret ? `secret: ${pair[1].secret}` : JSON.stringify(pair[1]));
       return row([input("Name", 0, false), content], () => { list.splice(index, 1); draw(); keep(); }, `Remove ${words} ${index + 1}`);
     };
     box.replaceChildren(...list.map(cells), h("button", { type: "button", click: () => { list.push(["", ""]); draw(true); } }, `Add ${words}`));
@@ -146,7 +163,8 @@ export function pairs(form, path, words) {
  * The list is removed with its last item, unless `keepsEmpty` is set.
  */
 export function rows(form, path, words, make, cells, { keepsEmpty = false } = {}) {
-  const list = valueAt(form.definition, path) ?? [];
+  const list = requireShape(valueAt(form.definition, path) ?? [], [], path);
+  list.forEach((item, index) => requireShape(item, make(), `${path}(${index})`));
   const redraw = (index) => {
     form.changed();
     form.draw();

@@ -144,7 +144,8 @@ export class Form {
       section("Constraints", rows(this, "/constraints", "constraint", () => ["hostname", "UNIQUE"], (path) => [
         field(this, "Field", `${path}/0`, { ...short, placeholder: "hostname, @zone, an attribute" }),
         field(this, "Operator", `${path}/1`, { ...short, list: OPERATORS }),
-        field(this, "Value", `${path}/2`, short)])));
+        field(this, "Value", `${path}/2`, short)])),
+      h("p", { class: "quiet" }, "The JSON tab has volumes, secrets and other fields. This form keeps them as they are."));
   }
 
   network() {

@@ -41,12 +41,22 @@ export function timeline(events, subjectOf, named = false) {
   }));
 }
 
+/** All events of an app or a pod. */
+export const fullHistory = (subject) => [
+  timeline(subject.events, () => subject),
+  subject.events.length && subject.events.at(-1).kind !== "created" ? h("p", { class: "quiet" }, "Older events are no longer kept.") : null,
+];
+
 export const activity = {
   async load() {
-    const [{ events }, { diagnoses }, jobFailures] = await Promise.all([read("v2/history", { servers: true }), read("v2/diagnoses"), loadJobFailures()]);
+    const [{ events }, { diagnoses }, jobFailures] = await Promise.all([read("v2/history", { servers: true, limit: MAX_ACTIVITIES + 1 }), read("v2/diagnoses"), loadJobFailures()]);
     const subjects = new Map(diagnoses.map(({ id, kind }) => [id, { id, kind }]));
     const all = [...events.reverse().map((event) => ({ ...event, subject: subjects.get(event.id) })), ...jobFailures];
-    return all.sort((one, other) => other.time.localeCompare(one.time)).slice(0, MAX_ACTIVITIES);
+    return all.sort((one, other) => other.time.localeCompare(one.time)).slice(0, MAX_ACTIVITIES + 1);
   },
-  draw: (_, events) => [h("h2", {}, "Activity"), timeline(events, (event) => event.subject, true)],
+  draw: (_, events) => [
+    h("h2", {}, "Activity"),
+    events.length > MAX_ACTIVITIES ? h("p", { class: "quiet" }, `Showing the latest ${MAX_ACTIVITIES} events. An app's History tab may have older ones.`) : null,
+    timeline(events.slice(0, MAX_ACTIVITIES), (event) => event.subject, true),
+  ],
 };

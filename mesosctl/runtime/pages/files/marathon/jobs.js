@@ -5,6 +5,7 @@ import { change, read, to } from "./api.js";
 import { show } from "./dialog.js";
 import { mayChange } from "./login.js";
 import { logViewer } from "./logs.js";
+import { isRunDisconnected } from "./outages.js";
 import { button, moment, seconds } from "./parts.js";
 
 const EMBED = { embed: "schedules,activeRuns,history" };
@@ -32,8 +33,22 @@ const runsOf = ({ activeRuns, history }) => [
 
 function result(run) {
   if (!run) return nothing();
-  const [word, tone] = RESULTS[run.status];
+  const [word, tone] = !run.finishedAt && isRunDisconnected(run.id) ? ["unconfirmed", "wait"] : RESULTS[run.status];
   return [h("span", { class: `state ${tone}` }, word), run.exitCode ? ` exit code ${run.exitCode}` : null, run.count > 1 ? ` ${number(run.count)} times` : null];
+}
+
+/** How long a finished run has run, without the time that it has waited for an agent. */
+function took({ startedAt, finishedAt }) {
+  if (!finishedAt) return nothing();
+  return startedAt ? span(seconds(iso(finishedAt)) - seconds(iso(startedAt))) : h("span", { class: "quiet" }, "never started");
+}
+
+/** Says so if Marathon no longer has all of a job's runs. */
+function cutNotice(job) {
+  const { successCount, failureCount, missedCount } = job.history;
+  const total = job.activeRuns.length + successCount + failureCount + missedCount;
+  const listed = runsOf(job).reduce((sum, run) => sum + (run.count ?? 1), 0);
+  return listed < total ? h("p", { class: "quiet" }, `Showing ${number(listed)} of ${number(total)} runs. Marathon keeps only the latest ones with each result.`) : null;
 }
 
 const schedule = ({ schedules: [first] }) => (first ? [h("code", {}, first.cron), ` ${first.timezone}`] : nothing());
@@ -53,7 +68,7 @@ function confirmed(app, { title, text, label, kind, send, done }) {
 }
 
 const runButton = (app, { id }) => (isOwn(id) ? button("Run now", `run-${id}`, () => confirmed(app, {
-  title: `Run ${id}`, text: "A run will start now, even if another one is active.", label: "Run", send: () => change("POST", `${path(id)}/runs`), done: `Started a run of ${id}.`,
+  title: `Run ${id}`, text: "A run will start as soon as an agent has room, even if another one is active.", label: "Run", send: () => change("POST", `${path(id)}/runs`), done: `Queued a run of ${id}.`,
 }), { description: `Run now: ${id}` }) : null);
 
 /** Pauses or resumes a schedule. It is read again, so that a change since the page was drawn is not undone. */
@@ -114,6 +129,13 @@ export async function loadJobFailures() {
   });
 }
 
+/** Returns the runs of all jobs that wait to be started. */
+export async function loadWaitingRuns() {
+  const all = await read("v1/jobs", { embed: "activeRuns" });
+  const waiting = all.flatMap((job) => completed(job).activeRuns).filter((run) => run.status === "INITIAL");
+  return waiting.map(({ id, jobId, createdAt, message }) => ({ id, jobId, since: iso(createdAt), message }));
+}
+
 /** Returns the jobs that a search has found, as a table with a heading. */
 export const drawFoundJobs = (app, found) => [
   h("h3", {}, "Jobs"),
@@ -127,7 +149,7 @@ export const jobs = {
     h("h2", {}, "Jobs"),
     all.length ? table(app, "jobs", [
       ...SCHEDULE_COLUMNS,
-      ["Active", (job) => result(job.activeRuns.length ? { status: job.activeRuns[0].status } : null)],
+      ["Active", (job) => result(job.activeRuns[0])],
       ["Last result", lastResult],
       ["Last success", lastSuccess, null, (job) => job.history.lastSuccessAt ?? ""],
       ["", (job) => jobButtons(app, job)],
@@ -153,10 +175,11 @@ export const job = {
         ["Resources", `${number(task.cpus)} CPUs, ${megabytes(task.mem)}`],
       ]),
       h("h3", {}, "History"),
+      cutNotice(shown),
       table(app, "runs", [
         ["Run", (run) => run.id ?? nothing()],
         ["Created", (run) => moment(iso(run.createdAt))],
-        ["Took", (run) => (run.finishedAt ? span(seconds(iso(run.finishedAt)) - seconds(iso(run.createdAt))) : nothing())],
+        ["Took", took],
         ["Result", result],
         ["Message", (run) => (run.status === "SUCCESS" ? "" : run.message), "wide"],
         ["", (run) => h("span", { class: "links" },

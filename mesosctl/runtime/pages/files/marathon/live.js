@@ -5,6 +5,8 @@ import { App, h } from "../ui.js";
 import { read, throughAnother } from "./api.js";
 import { loadLogin } from "./login.js";
 import { loadHostsLink } from "./menu.js";
+import { describeDisconnected, loadDisconnectedAgents } from "./outages.js";
+import { sentence } from "./parts.js";
 
 const EVENTS = [
   "app_terminated_event", "deployment_failed", "deployment_info", "deployment_step_success", "deployment_success",
@@ -28,6 +30,7 @@ export class LiveApp extends App {
     super(routes);
     this.link = document.querySelector("#link");
     this.masterless = document.querySelector("#masterless");
+    this.disconnected = document.querySelector("#disconnected");
     this.said = document.querySelector("#said");
     this.site = `Marathon ${location.hostname}`;
     document.querySelector("h1 a").append(" ", h("small", { class: "quiet" }, location.hostname));
@@ -41,11 +44,23 @@ export class LiveApp extends App {
     super.start();
   }
 
-  /** Every view needs the login's rights, and warns if there is no master. No app has the id `/`, so that answer is short. */
+  /** Every view needs the login's rights, and warns of outages. No app has the id `/`, so its diagnoses are a short answer. */
   async load() {
-    const [data, { masterConnected }] = await Promise.all([super.load(), read("v2/diagnoses", { id: "/" }), loadLogin(), loadHostsLink()]);
+    const [data, { masterConnected }, haveAgentsChanged] = await Promise.all([super.load(), read("v2/diagnoses", { id: "/" }), this.loadAgents(), loadLogin(), loadHostsLink()]);
     this.masterless.hidden = masterConnected;
-    return data;
+    // A view may have used the former list of agents while it loaded.
+    return haveAgentsChanged ? super.load() : data;
+  }
+
+  /** Warns of disconnected agents, and returns whether they have changed. */
+  async loadAgents() {
+    if (!(await loadDisconnectedAgents())) return false;
+    const outage = describeDisconnected();
+    this.disconnected.textContent = outage ? `${sentence(outage)}. The tasks there may still run, but their state is unknown.` : "";
+    this.disconnected.hidden = !outage;
+    // The view must be drawn again, even if its own data are the same.
+    this.seen &&= null;
+    return true;
   }
 
   async refresh(round) {
@@ -55,7 +70,7 @@ export class LiveApp extends App {
     if (document.hidden) return;
     if (this.lost) {
       this.hangUp();
-      this.tell("lost", "Not connected");
+      this.tell("lost down", "Not connected");
       return;
     }
     if (!throughAnother) this.listen();

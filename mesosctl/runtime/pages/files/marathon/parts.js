@@ -2,13 +2,14 @@
 
 import { address, h, number } from "../ui.js";
 import { groupLink, linkTo, name } from "./api.js";
+import { countDisconnected, describeDisconnected } from "./outages.js";
 
 /** The statuses of `standing`, the worst first. */
 export const STATUSES = ["failing", "unhealthy", "unserved", "waiting", "partly served", "unconfirmed", "deploying", "starting", "running", "suspended"];
 
 const TONES = {
   running: "good", served: "good", unserved: "bad", "not served": "bad", pending: "busy", healthy: "good", stable: "good", unhealthy: "bad", failing: "bad", stuck: "bad", delayed: "bad",
-  deploying: "busy", starting: "busy", suspended: "off", "no checks": "off",
+  deploying: "busy", starting: "busy", suspended: "off", "not found": "off", "no checks": "off",
 };
 
 export const tone = (text) => TONES[text] ?? "wait";
@@ -17,9 +18,13 @@ export const status = (text) => h("span", { class: `state ${tone(text)}` }, text
 /** Marathon fails no release for these, because another load balancer or another URL may serve the app. */
 const DOUBTS = ["other-group", "port-in-use"];
 
-/** The status and the cause to show: those of the diagnosis, except that an app is not green if a URL is doubtful, or an ingress host silent. */
-export function standing({ status: name, message, urls = [] }) {
+/**
+ * The status and the cause to show: those of the diagnosis, except that an app is not green if one of its agents is
+ * disconnected, a URL is doubtful, or an ingress host is silent.
+ */
+export function standing({ id, status: name, message, urls = [] }) {
   if (name !== "running") return { status: name, message };
+  if (countDisconnected(id)) return { status: "unconfirmed", message: describeDisconnected(id) };
   const doubtful = urls.find((url) => DOUBTS.includes(url.reason));
   if (!doubtful) return { status: urls.some((url) => url.required && url.state === "unknown" && url.hosts.length) ? "unconfirmed" : name };
   return { status: urls.some((url) => url.state === "served") ? "partly served" : "unserved", message: [doubtful.url, doubtful.message].filter(Boolean).join(": ") };
@@ -37,13 +42,15 @@ export function healthOf(diagnosis) {
     left -= taken;
     return taken;
   };
-  const healthy = instances.healthy ?? 0;
+  const unconfirmed = countDisconnected(diagnosis.id);
+  const healthy = Math.max(0, (instances.healthy ?? 0) - unconfirmed);
   return {
     unhealthy: take(unhealthy?.instances ?? 0),
     failing: take(failing?.instances ?? 0),
     unserved: take(standing(diagnosis).status === "unserved" ? instances.running : 0),
+    unconfirmed: take(unconfirmed),
     healthy: take(healthy),
-    running: take(instances.running - healthy - (unhealthy?.instances ?? 0) - (failing?.instances ?? 0)),
+    running: take(instances.running - unconfirmed - healthy - (unhealthy?.instances ?? 0) - (failing?.instances ?? 0)),
     old: take(instances.old),
     missing: left,
   };
@@ -103,8 +110,8 @@ export const outward = (href, text, label = null) => h("a", { href, target: "_bl
 /** A moment as Marathon writes it, as seconds since 1970. */
 export const seconds = (text) => (text ? Date.parse(text) / 1000 : null);
 
-/** A moment as local time. */
-export const moment = (text) => new Date(text).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+/** A moment as local time, with its time zone. */
+export const moment = (text) => new Date(text).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "long" });
 
 export const button = (label, key, click, { kind = null, disabled = false, description = null } = {}) =>
   h("button", { type: "button", class: kind, "data-key": key, disabled, "aria-label": description, click }, label);

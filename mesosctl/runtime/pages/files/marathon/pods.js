@@ -3,6 +3,7 @@
 import { ago, h, state, table } from "../ui.js";
 import { killPod } from "./actions.js";
 import { mayChange } from "./login.js";
+import { isAgentDisconnected } from "./outages.js";
 import { button, portLink, seconds, shortId, status, taskLinks } from "./parts.js";
 import { drawUsagePlots } from "./plots.js";
 import { usageColumns } from "./usage.js";
@@ -12,7 +13,10 @@ const endpoints = (instance, container) => container.endpoints.filter((each) => 
 /** A row for each container of an instance; what the instance has in common is in the first. */
 const rows = (instances) => instances.flatMap((instance) => instance.containers.map((container, index) => ({ instance, container, first: index === 0 })));
 
-const stateOf = ({ status: name, conditions }) => (name === "TASK_RUNNING" && conditions.some((each) => each.name === "healthy" && each.value === "false") ? "unhealthy" : name);
+function stateOf({ instance, container: { status: name, conditions } }) {
+  if (isAgentDisconnected(instance.agentId)) return "disconnected";
+  return name === "TASK_RUNNING" && conditions.some((each) => each.name === "healthy" && each.value === "false") ? "unhealthy" : name;
+}
 
 /** A container is a task of its instance's executor, which has a folder for each in its sandbox. */
 const files = (subject, { instance, container }) => taskLinks(subject, instance.agentId, `${instance.id}.${container.containerId.split(".").pop()}`, container.containerId);
@@ -22,10 +26,10 @@ export function podInstances(app, subject) {
   const of = (cell) => (row) => (row.first ? cell(row.instance) : null);
   const list = table(app, "instances", [
     ["Instance", of((each) => h("span", { class: "id", title: each.id }, shortId(each.id)))],
-    ["Status", of((each) => status(each.status.toLowerCase()))],
+    ["Status", of((each) => status(isAgentDisconnected(each.agentId) ? "unconfirmed" : each.status.toLowerCase()))],
     ["Host", of((each) => each.agentHostname ?? "–")],
     ["Container", (row) => row.container.name],
-    ["State", (row) => [state(stateOf(row.container)), row.container.message ? h("small", { class: "quiet" }, ` ${row.container.message}`) : null], "wide"],
+    ["State", (row) => [state(stateOf(row)), row.container.message ? h("small", { class: "quiet" }, ` ${row.container.message}`) : null], "wide"],
     ["Ports", (row) => endpoints(row.instance, row.container)],
     ...usageColumns(subject, of((instance) => instance.id)),
     ["Since", (row) => ago(seconds(row.container.statusSince))],

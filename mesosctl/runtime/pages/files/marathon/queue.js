@@ -1,7 +1,8 @@
-// Instances that wait to be started, and what the last offers lacked.
+// Instances and runs of jobs that wait to be started, and what the last offers lacked.
 
 import { ago, counted, h, megabytes, number, table, withCode } from "../ui.js";
-import { linkTo, read } from "./api.js";
+import { linkTo, read, to } from "./api.js";
+import { loadWaitingRuns } from "./jobs.js";
 import { seconds, sentence, status } from "./parts.js";
 
 /** Marathon's reasons in words, in the order in which offers are tried. */
@@ -47,19 +48,28 @@ export function obstacles(app, { id, waiting }, item) {
   ];
 }
 
+const card = (title, what, since, message, details = null) => h("section", { class: "card" },
+  h("div", { class: "head" }, h("h3", {}, title), h("span", { class: "quiet" }, `${what}, queued `, ago(seconds(since)))),
+  h("p", {}, withCode(sentence(message ?? "waiting for the next offer"))),
+  details);
+
+function appCard(app, { diagnosis, ...item }) {
+  const title = [h("a", { href: linkTo(diagnosis) }, diagnosis.id), " ", status(diagnosis.status)];
+  return card(title, counted(item.count, "instance"), item.since, diagnosis.message, obstacles(app, diagnosis, item));
+}
+
+const runCard = ({ id, jobId, since, message }) => card([h("a", { href: to("jobs", jobId) }, jobId), " ", status("waiting")], `Job run ${id}`, since, message);
+
 export const queue = {
   async load() {
-    const { queue } = await read("v2/queue", [["embed", "lastUnusedOffers"], ["embed", "diagnosis"]]);
-    return queue.map(({ diagnosis, count, since, lastUnusedOffers }) => ({ diagnosis, count, since, lastUnusedOffers }));
+    const [{ queue }, runs] = await Promise.all([read("v2/queue", [["embed", "lastUnusedOffers"], ["embed", "diagnosis"]]), loadWaitingRuns()]);
+    return { items: queue.map(({ diagnosis, count, since, lastUnusedOffers }) => ({ diagnosis, count, since, lastUnusedOffers })), runs };
   },
-  busy: (items) => items.length > 0,
-  draw: (app, items) => [
+  busy: ({ items, runs }) => items.length + runs.length > 0,
+  draw: (app, { items, runs }) => [
     h("h2", {}, "Queue"),
-    items.length ? items.map(({ diagnosis, ...item }) => h("section", { class: "card" },
-      h("div", { class: "head" },
-        h("h3", {}, h("a", { href: linkTo(diagnosis) }, diagnosis.id), " ", status(diagnosis.status)),
-        h("span", { class: "quiet" }, `${counted(item.count, "instance")}, queued `, ago(seconds(item.since)))),
-      h("p", {}, withCode(sentence(diagnosis.message ?? "waiting for the next offer"))),
-      obstacles(app, diagnosis, item))) : h("p", { class: "empty" }, "Nothing is waiting."),
+    items.map((item) => appCard(app, item)),
+    runs.map(runCard),
+    items.length + runs.length ? null : h("p", { class: "empty" }, "Nothing is waiting."),
   ],
 };

@@ -1,4 +1,4 @@
-// The search in the header: `/` goes there, typing filters all apps, pods and jobs, and Enter opens the first match.
+// The search in the header: `/` goes there, typing filters all apps, pods and jobs, and Enter opens the best match.
 
 import { address } from "../ui.js";
 
@@ -6,6 +6,17 @@ import { address } from "../ui.js";
 export function matches(search, row) {
   const text = [row.id, row.kind, row.status, row.description, row.place, ...row.images, ...Object.entries(row.labels).map((pair) => pair.join("="))].join("\n").toLowerCase();
   return search.toLowerCase().split(/\s+/).every((word) => text.includes(word));
+}
+
+/** Sorts items: first the one whose id is the search, then those whose id ends with it as a name, then the rest. */
+export function exactFirst(search = "", items, idOf) {
+  const wanted = search.trim().toLowerCase().replace(/^\//, "");
+  const rank = (item) => {
+    const id = idOf(item).replace(/^\//, "");
+    if (id === wanted) return 0;
+    return id.endsWith(`/${wanted}`) || id.endsWith(`.${wanted}`) ? 1 : 2;
+  };
+  return items.toSorted((one, other) => rank(one) - rank(other));
 }
 
 export function connectSearch(app) {
@@ -18,11 +29,11 @@ export function connectSearch(app) {
     else location.hash = address("#/", { text: field.value });
   });
   field.addEventListener("keydown", ({ key }) => {
-    const first = field.value ? app.main.querySelector("tbody a") : null;
-    if (key === "Enter" && first) {
-      first.click();
+    const links = field.value ? [...app.main.querySelectorAll("tbody td:first-child > a:first-child")] : [];
+    if (key === "Enter" && links.length) {
+      exactFirst(field.value, links, (link) => link.textContent)[0].click();
       app.main.focus();
-    } else if (key === "ArrowDown") first?.focus();
+    } else if (key === "ArrowDown") links[0]?.focus();
   });
   document.addEventListener("keydown", (event) => {
     if (event.key !== "/" || event.ctrlKey || event.metaKey || event.target.closest("input, textarea, select, dialog")) return;

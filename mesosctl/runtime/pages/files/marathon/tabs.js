@@ -6,9 +6,10 @@ import { destroy, destroyPod, restart, resume, scale, suspend } from "./actions.
 import { linkTo, read } from "./api.js";
 import { appInstances } from "./app.js";
 import { edit, editPod } from "./editor.js";
-import { loadEvents, timeline } from "./history.js";
+import { fullHistory, loadEvents, timeline } from "./history.js";
 import { mayChange } from "./login.js";
 import { loadSources, logViewer } from "./logs.js";
+import { countDisconnected } from "./outages.js";
 import { button, crumbs, healthBar, healthOf, labelLinks, standing, status } from "./parts.js";
 import { podInstances } from "./pods.js";
 import { loadSubject, needs } from "./subject.js";
@@ -36,7 +37,8 @@ function head(app, subject, tab) {
   const { id, kind, spec, diagnosis } = subject;
   const { desired, running, healthy, old } = diagnosis.instances;
   const { cpus, mem, images } = needs(spec);
-  const counts = [`${number(running)} of ${number(desired)} ${old ? "new ones " : ""}running`, running && healthy !== null && `${number(healthy)} healthy`, old && `${number(old)} old`];
+  const unconfirmed = countDisconnected(id);
+  const counts = [`${number(running)} of ${number(desired)} ${old ? "new ones " : ""}running`, running && healthy !== null && `${number(healthy)} healthy`, old && `${number(old)} old`, unconfirmed && `${number(unconfirmed)} of them unconfirmed`];
   return [
     crumbs(id),
     h("div", { class: "head" }, h("div", { class: "title" }, h("h2", {}, id), status(standing(diagnosis).status)), tools(app, subject)),
@@ -75,6 +77,6 @@ const overview = (app, subject) => [
 export const tabs = {
   instances: tab("", loadOverview, overview),
   logs: tab("logs", loadSources, logViewer),
-  history: tab("history", async ({ id }) => ({ events: await loadEvents(id) }), (_, subject) => timeline(subject.events, () => subject)),
+  history: tab("history", async ({ id }) => ({ events: await loadEvents(id) }), (_, subject) => fullHistory(subject)),
   configuration: tab("configuration", loadVersions, versions),
 };

@@ -1,10 +1,13 @@
 // Marathon's verdict on a change, before anything is changed: refusals, probable mistakes, warnings and consequences.
 
 import { counted, facts, h, number, withCode } from "../ui.js";
-import { change, Refused } from "./api.js";
+import { change, Refused, STARTUP_CHECK } from "./api.js";
 import { sentence } from "./parts.js";
 
 const LOCKED = "locked";
+const ID_TAKEN = "id-taken";
+const ROLLBACK_LIMIT = `A new instance counts as working once it has run for ${STARTUP_CHECK.stableSeconds} s and passes its health checks, if it has any. `
+  + "If it fails before that, the change is rolled back. A crash after the deployment has finished is not rolled back.";
 const NAMES = { urls: "URL", ports: "Service port", names: "Name", vips: "VIP", volumes: "Volume" };
 
 /** The verdict on a `Change`. Throws Refused, as the real request would, unless only a deployment is in the way. */
@@ -12,7 +15,7 @@ export async function judge(wanted) {
   const verdict = await change("POST", "v2/verdict", { body: wanted });
   const refusals = verdict.refusals.filter((finding) => finding.code !== LOCKED);
   if (refusals.length) {
-    const details = refusals.map((finding) => ({ path: finding.field, errors: [advice(finding)] }));
+    const details = refusals.map((finding) => ({ path: finding.code === ID_TAKEN ? "/id" : finding.field, errors: [advice(finding)] }));
     throw new Refused(refusals[0].status, { message: "Marathon refuses this change.", details });
   }
   return verdict.refusals.length && !wanted.force ? judge({ ...wanted, force: true }) : verdict;
@@ -56,6 +59,7 @@ export function verdictView({ mistakes, warnings, consequences: all, overridden 
     h("section", { class: "card", "aria-label": "Consequences" },
       h("h3", {}, "Consequences"),
       all.map(consequences),
+      all.some((each) => each.restarts) ? h("p", { class: "quiet" }, ROLLBACK_LIMIT) : null,
       overridden.length ? h("p", {}, `Deployment ${overridden.join(", ")} is in progress, and would have to be replaced.`) : null),
   ].filter(Boolean);
 }
