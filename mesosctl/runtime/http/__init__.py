@@ -8,7 +8,7 @@
 | `logins`, `public`, `audit` | Check passwords, list the routes that need none, and log changes and refusals. |
 | `delegation` | Lets the master forward a user's request to an agent without the user's password. |
 | `redaction` | Hides secrets from users who may not see them. |
-| `request_bodies`, `request_limits` | Read, limit and decode what clients send. |
+| `request_bodies`, `request_limits`, `protobuf_fields` | Read, limit and decode what clients send. |
 | `answers` | Formats responses as Apache Mesos does. |
 | `pieces`, `long_messages`, `long_bodies` | Build and send large responses without blocking the event loop. |
 | `stream` | Sends records and events to a subscriber. |

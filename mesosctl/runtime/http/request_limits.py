@@ -10,8 +10,8 @@ from array import array
 from dataclasses import dataclass
 from itertools import accumulate
 
+from mesosctl.runtime.http.protobuf_fields import has_more_fields
 from mesosctl.runtime.protocol.errors import Refusal
-from mesosctl.runtime.protocol.field_count import has_more_fields
 from mesosctl.runtime.protocol.wire import WireMessage
 
 MAX_LINE_BYTES = 8190

@@ -23,13 +23,13 @@ from hypothesis import strategies as st
 import mesosctl.runtime
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.http import request_limits, server
+from mesosctl.runtime.http.protobuf_fields import has_more_fields
 from mesosctl.runtime.http.request_limits import AGENT_MESSAGE_LIMITS, CALL_LIMITS, RequestLimits, check_protobuf
 from mesosctl.runtime.marathon.api import conventions
 from mesosctl.runtime.master import server as master_server
 from mesosctl.runtime.protocol import scheduler
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
-from mesosctl.runtime.protocol.field_count import has_more_fields
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.wire import head
 from tests.helpers.runtime.marathon_api import serving
