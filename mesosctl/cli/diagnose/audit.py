@@ -23,7 +23,7 @@ from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.engine.audit import merge_runs, read_host_logs, read_runs, select_run, short_id, sort_by_time
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
-from mesosctl.inspection.requests import collect_requests
+from mesosctl.inspection.audited_requests import collect_requests
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model.applied_settings import SettingChange
