@@ -17,19 +17,19 @@ from mesosctl.transport import TransportError
 
 
 def ask(
-    run: Run, stage: str, body: Callable[[Host], str], *, hosts: Sequence[Host] | None = None
+    run: Run, stage: str, body: Callable[[Host], str], *, hosts: Sequence[Host] | None = None, shown: bool = True
 ) -> dict[str, PrintedValues]:
     """Run the script that `body` returns for each host, in parallel, and return the printed values by host name.
 
     By default all hosts that have not failed are asked. A host that fails now is dropped from the run, and has no entry
-    in the result.
+    in the result. If `shown` is false, the stage is neither displayed nor timed.
     """
     answers: dict[str, PrintedValues] = {}
 
     def work(host: Host) -> None:
         answers[host.name] = ask_one(run, host, body(host), PrintedValues, timeout=run.options.host_timeout)
 
-    run.on_hosts(stage, run.alive if hosts is None else hosts, work)
+    run.on_hosts(stage, run.alive if hosts is None else hosts, work, shown=shown)
     return answers
 
 

@@ -8,12 +8,12 @@ import shlex
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 
+from mesosctl.engine.probe import ask
 from mesosctl.facts import Facts
 from mesosctl.model import Host
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import ClusterReader
 from mesosctl.problems import Problem
-from mesosctl.resources.types import Command
 from mesosctl.support.text import printable
 
 _MOUNTS_OF_TASKS = ("*/slaves/*/frameworks/*/executors/*/runs/*/*", "*/provisioner/containers/*")
@@ -23,24 +23,25 @@ _MOUNTS_OF_TASKS = ("*/slaves/*/frameworks/*/executors/*/runs/*/*", "*/provision
 def find_refusals(context: ClusterReader, build_query: Callable[[Host, Facts], str]) -> list[Problem]:
     """Return a refusal for each selected host that has a mount in the way.
 
-    `build_query` returns shell code that calls the prelude's `list_mounts` with each path that will be deleted.
+    `build_query` returns shell code that calls `list_mounts` (resources/trees.sh) with each path that will be deleted.
     """
-    ignored = () if context.cluster.can(Capability.PRIVATE_MOUNTS) else _MOUNTS_OF_TASKS
-    mounts_by_host: dict[str, list[str]] = {}
-
     with context.open_run() as run:
 
-        def ask(host: Host) -> None:
+        def build_script(host: Host) -> str:
             query = build_query(host, run.facts[host.name])
-            command = Command(name="mounts", check=f"{{\n{query}\n}} | sed 's/^/note: /'", apply="false")
-            for mount in run.dry_run(host, [command]).notes:
-                if not any(fnmatchcase(mount, pattern) for pattern in ignored):
-                    mounts_by_host.setdefault(host.name, []).append(mount)
+            # `open_state` loads the host's record of which folders mesosctl owns. The query may need it.
+            return f'open_state\n{{\n{query}\n}} | while IFS= read -r path; do tell mount "$path"; done\n'
 
         run.gather()
-        run.on_hosts("mounts", run.alive, ask, shown=False)
+        answers = ask(run, "mounts", build_script, shown=False)
 
-    return [make_refusal(host, mounts) for host, mounts in sorted(mounts_by_host.items())]
+    ignored = () if context.cluster.can(Capability.PRIVATE_MOUNTS) else _MOUNTS_OF_TASKS
+    refusals = []
+    for host, answer in sorted(answers.items()):
+        mounts = [path for path in answer.all("mount") if not any(fnmatchcase(path, pattern) for pattern in ignored)]
+        if mounts:
+            refusals.append(make_refusal(host, [run.mask(path) for path in mounts]))
+    return refusals
 
 
 def make_refusal(host: str, mounts: Sequence[str]) -> Problem:

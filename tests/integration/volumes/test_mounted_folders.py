@@ -4,10 +4,12 @@ import os
 import subprocess
 from contextlib import ExitStack
 from pathlib import Path
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
 from mesosctl.clients.volumes import Volume
+from mesosctl.operations.storage import mounted_folders
 from mesosctl.operations.storage.volume_swap import Swap
 from mesosctl.resources.program import read_compact_script
 from mesosctl.runtime.agent.trash import EntryState, Trash
@@ -84,6 +86,26 @@ def test_mounts_above_beside_or_behind_a_link_are_no_obstacle(tmp_path, mount, d
     for path in (tmp_path / "tree", mounted / "ours", tmp_path / "link", tmp_path / "missing/too"):
         delete(path)
         assert not os.path.lexists(path)
+
+
+def test_a_plan_finds_the_mounts_in_the_folders_that_the_host_lists_as_ours(tmp_path, mount):
+    mount(tmp_path / "ours/back\\slash and blank ")
+    mount(tmp_path / "theirs/archive")
+    tmp_path.joinpath("manifest").write_text(f"created {tmp_path}/ours\n")
+
+    def execute(program, on_line, **_):
+        program = program.replace("S=/var/lib/mesosctl", f"S={tmp_path}")
+        for line in subprocess.check_output(["sh"], input=program, text=True).splitlines():
+            on_line(line)
+
+    host, context = Mock(), MagicMock()
+    run = context.open_run().__enter__()
+    run.connection().run, run.mask = execute, str
+    run.on_hosts = lambda stage, hosts, work, **_: work(host)
+    query = f'for path in {tmp_path}/*; do if is_ours "$path"; then list_mounts "$path"; fi; done'
+    assert mounted_folders.find_refusals(context, lambda *_: query) == [
+        mounted_folders.make_refusal(host.name, [f"{tmp_path}/ours/back\\slash and blank "])
+    ]
 
 
 @pytest.mark.parametrize(("retention", "mounted"), [(0, "."), (0, "archive"), (60, "archive")])

@@ -270,7 +270,7 @@ def test_a_partial_reset_does_not_delete_the_apps_of_the_other_hosts(mesosctl, h
 def test_a_mount_stops_a_reset_unless_it_ends_with_its_task(distribution, mount, code, mesosctl, hosts, monkeypatch):
     with Path("inventory.yaml").open("a") as inventory:
         inventory.write(f"distribution: {distribution}\n")
-    monkeypatch.setattr("mesosctl.resources.reader.ResultReader.notes", [mount])
+    monkeypatch.setattr("mesosctl.facts.answer.PrintedValues.all", lambda _, key: [mount] if key == "mount" else [])
 
     printed = mesosctl("reset --data --yes-really demo", code)
     assert (f"umount {mount}" in printed.err) == (hosts.written == []) == (code == 4)
