@@ -27,8 +27,8 @@ from mesosctl.templates import render
 _FAILING_VERSION = re.compile(r"20\.10\.\d+\+dfsg|(\d+:)?23\.0\.0-")
 """Matches Debian's builds of 20.10, and Docker's 23.0.0. Other engines do without AppArmor if it has no parser."""
 _FOLDER = posixpath.dirname(PARSER)
-_ON_PATH = f"{_FOLDER}/bin"
-_WRAPPER = f"{_ON_PATH}/apparmor_parser"
+_BIN_FOLDER = f"{_FOLDER}/bin"
+_WRAPPER = f"{_BIN_FOLDER}/apparmor_parser"
 _PURPOSE = Purpose(
     Topic.SYSTEM,
     "give Docker its own copy of AppArmor's parser, which confines only containers",
@@ -82,7 +82,7 @@ def _provide_parser(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     engine = facts.docker_engine
     desired = [
         _make_writer("the parser's wrapper", File(path=_WRAPPER, content=render(_WRAPPER, parser=PARSER), mode="0755")),
-        _make_writer("Docker's PATH", File(path=PARSER_DROP_IN, content=render(PARSER_DROP_IN, folder=_ON_PATH))),
+        _make_writer("Docker's PATH", File(path=PARSER_DROP_IN, content=render(PARSER_DROP_IN, folder=_BIN_FOLDER))),
         *build_drop_in_reload(engine, PARSER_DROP_IN),
     ]
     # The package never counts as installed, so a bundle would send it again if it were always listed.
@@ -100,6 +100,7 @@ def _provide_parser(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 def _make_writer(subject: str, file: File) -> Resource:
     """Return the command that writes a file. `reset` would delete a `File` even if the engine stays."""
     print_content, new = f"printf %s {shlex.quote(file.content)}", f"{file.path}.new"
+    # `durable` syncs a file to the disk. It is defined in resources/changes/prelude.sh.
     return FileCommand(
         name=f"{subject} in {file.path}",
         check=f"{print_content} | cmp -s - {file.path}",
@@ -111,17 +112,18 @@ def _make_writer(subject: str, file: File) -> Resource:
 
 def _make_restart_request(facts: Facts) -> Resource:
     """Return the command that asks for a restart while the daemon has its old PATH, also after an interrupted run."""
-    has_new_path = f'grep -qsF {_ON_PATH} "/proc/$(daemon_pid)/environ"'
+    # This defines `daemon_pid`, and `due`, which tests whether a restart of Docker has already been requested.
+    restart_functions = restart.format_preamble(facts.docker_engine)
+    has_new_path = f'grep -qsF {_BIN_FOLDER} "/proc/$(daemon_pid)/environ"'
     # If the daemon has started since, the site overrides the drop-in, and another restart would not help.
     has_started_since = f"[ -e {PARSER_DROP_IN} ] && [ /run/docker.pid -nt {PARSER_DROP_IN} ]"
     warn = format_note(
         "warning: no container starts, because the host sets Docker's PATH. "
-        f"Add {_ON_PATH} to it, drain the agent, and restart Docker"
+        f"Add {_BIN_FOLDER} to it, drain the agent, and restart Docker"
     )
     return AroundRestart(
         name="request for a restart with Docker's new PATH",
-        check=restart.format_preamble(facts.docker_engine)
-        + f"{has_new_path} || due || {{ {has_started_since} && {warn}; }}",
+        check=f"{restart_functions}{has_new_path} || due || {{ {has_started_since} && {warn}; }}",
         apply=":",
         notify=(facts.docker_engine.service,),
         purpose=_PURPOSE,
