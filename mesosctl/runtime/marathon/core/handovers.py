@@ -1,11 +1,12 @@
 """Keeps a URL with the app that serves it, until the app that takes it over has an available instance.
 
-A URL here is one claim: a host name with a path, or a service port. It *moves* when a change makes another app answer
-it, by an equal claim or by a shorter or longer path. That app is the *successor*, and its record has a `Handover` for
-as long as the move lasts. Meanwhile the URL has a route of its own, to whichever instances the *predecessor* has.
+A URL here is a host name with a path, or a service port (an `IngressClaim`). It *moves* when a change gives its
+requests to another app, which may claim the same path, or a shorter or longer one. The old app is the *predecessor*,
+and the new app is the *successor*. During the move, the successor's record has a `Handover`, and a temporary route
+sends the URL's requests to the predecessor.
 
-That route has the restrictions of both apps. If the successor has fewer, the move lasts until all its old instances
-have been replaced, because those may rely on the protection. The route then outlives even its app.
+The temporary route has the restrictions of both apps, such as a password. If the successor drops a restriction, its old
+instances may still rely on it. So the route stays until they have been replaced, even if the predecessor is deleted.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ class Core(RouteSource, Protocol):
     routes: RouteTable
 
 
-class Before(NamedTuple):
-    """Who has served each URL before a change, and the moves that were under way."""
+class UrlsBeforeChange(NamedTuple):
+    """The route that served each URL before a change, and the moves that were under way."""
 
     served: UrlIndex
     moves: dict[IngressClaim, Handover]
@@ -53,31 +54,33 @@ class Handovers:
     """The ids of the apps whose records may have handovers."""
 
     def take_over(self) -> None:
+        """Resume the stored moves, after this Marathon has become the leader."""
         self._successors = {app_id for app_id in self.core.specs if self.records.get(app_id).handovers}
 
-    def prepare(self, app_ids: Collection[str], new_specs: Mapping[str, RunSpec]) -> Before | None:
-        """Return what `begin` needs once these apps have changed, or None if the change cannot move any URL."""
-        specs = (one.get(app_id) for app_id in app_ids for one in (self.core.specs, new_specs))
+    def prepare(self, app_ids: Collection[str], new_specs: Mapping[str, RunSpec]) -> UrlsBeforeChange | None:
+        """Return the arguments for `begin`, or None if no URL can move. Call this before these apps change."""
+        specs = [*map(self.core.specs.get, app_ids), *map(new_specs.get, app_ids)]
         if not any(isinstance(spec, App) and has_labels(spec) for spec in specs):
             return None
-        moves = {one.claim: one for app_id in self._successors for one in self.records.get(app_id).handovers}
-        return Before(self.core.routes.index_served_urls(), moves)
+        moves = {move.claim: move for app_id in self._successors for move in self.records.get(app_id).handovers}
+        return UrlsBeforeChange(self.core.routes.index_served_urls(), moves)
 
-    def begin(self, served: UrlIndex, earlier: Mapping[IngressClaim, Handover]) -> list[str]:
+    def begin(self, served: UrlIndex, earlier_moves: Mapping[IngressClaim, Handover]) -> list[str]:
         """Record the moves that a change has caused. Return the apps whose histories the caller must store."""
-        requested, moves = self.core.routes.requested_urls, dict[str, list[Handover]]()
+        requested = self.core.routes.requested_urls
         urls = served.urls | requested.urls
-        pairs = {url: (old, new) for url in urls if (old := served.find(url)) and (new := requested.find(url))}
-        moved = {url for url, (old, new) in pairs.items() if old.app != new.app and old.owner != new.owner}
+        routes = {url: (old, new) for url in urls if (old := served.find(url)) and (new := requested.find(url))}
+        moved = {url for url, (old, new) in routes.items() if old.app != new.app and old.owner != new.owner}
         moved_names = {url.name for url in moved}
 
-        for url, (old, new) in pairs.items():
-            # An app's new path stays with that app, but a shorter path of another app could get its requests meanwhile.
-            is_exposed = old.app == new.app and url not in served.urls and url.name in moved_names
-            if old.app == new.app and earlier.get(url) in self.records.get(new.app).handovers:
-                moves.setdefault(new.app, []).append(earlier[url])
-            # A move that is called off ends like any other, because the URL may have been protected for its sake.
-            elif url in moved or url in earlier or is_exposed:
+        moves: dict[str, list[Handover]] = {}
+        for url, (old, new) in routes.items():
+            # The app has added a longer path of its own. Until it serves that, another app's shorter path could match.
+            could_be_diverted = old.app == new.app and url not in served.urls and url.name in moved_names
+            if old.app == new.app and earlier_moves.get(url) in self.records.get(new.app).handovers:
+                moves.setdefault(new.app, []).append(earlier_moves[url])
+            # A cancelled move needs a handover too, because instances may rely on the restrictions that it added.
+            elif url in moved or url in earlier_moves or could_be_diverted:
                 moves.setdefault(new.app, []).append(self._make_handover(old, urls[url]))
 
         changed = []
@@ -95,15 +98,14 @@ class Handovers:
             record = self.records.get(successor)
             if not record.handovers:
                 self._successors.discard(successor)
-            elif app_id == successor or any(one.route.app == app_id for one in record.handovers):
-                reviewed = (replace(one, is_taken=self._is_taken(successor, one)) for one in record.handovers)
-                # While either app has versions with different routes, it may still switch back to the old ones.
-                remaining = tuple(
-                    one
-                    for one in reviewed
-                    if not one.is_taken or record.routed or self.records.get(one.route.app).routed
-                )
-                self.records.store(successor, replace(record, handovers=remaining))
+            elif app_id == successor or any(handover.route.app == app_id for handover in record.handovers):
+                remaining = []
+                for handover in record.handovers:
+                    is_taken = self._can_take_url(successor, handover)
+                    # While either app has versions with different routes, it may still switch back to the old ones.
+                    if not is_taken or record.routed or self.records.get(handover.route.app).routed:
+                        remaining.append(replace(handover, is_taken=is_taken))
+                self.records.store(successor, replace(record, handovers=tuple(remaining)))
 
     def list_routes(self) -> Iterator[IngressRoute]:
         """Yield a route without upstreams for each URL that its predecessor serves."""
@@ -116,47 +118,50 @@ class Handovers:
 
     def _list_awaited_routes(self, app_id: str) -> Iterator[IngressRoute]:
         """Yield the predecessor's route for each URL that is moving to the app."""
-        held = self.switch.held
+        old_versions = self.switch.held  # the apps for which the ingress still has the routes of an old version
         for handover in self.records.get(app_id).handovers:
-            successor = self.core.routes.requested_urls.find(handover.claim)
-            if successor is None:
+            url, predecessor = handover.claim, handover.route.app
+            new_route = self.core.routes.requested_urls.find(url)
+            if new_route is None:
                 continue
-            # Only an equal claim takes a path out of the old routes that the predecessor may still have.
-            is_held_back = handover.route.app in held and handover.claim not in successor.claims
-            has_lost_it = app_id in held and not UrlIndex(list_routes(held[app_id])).find(handover.claim)
-            if not handover.is_taken or has_lost_it or is_held_back:
-                yield self._make_route(handover, successor)
+            # An old version keeps its path unless another app claims exactly that path.
+            predecessor_keeps_url = predecessor in old_versions and url not in new_route.claims
+            successor_lacks_url = app_id in old_versions and not UrlIndex(list_routes(old_versions[app_id])).find(url)
+            if not handover.is_taken or successor_lacks_url or predecessor_keeps_url:
+                yield self._make_temporary_route(handover, new_route)
 
-    def _make_handover(self, before: IngressRoute, url: IngressRoute) -> Handover:
-        version = self._find_routed_version(before.app)
-        name = version.ports[before.index].name if version and before.index < len(version.ports) else None
-        route = replace(before, hosts=url.hosts, paths=url.paths, port=url.port, deployment_group=None)
-        return Handover(replace(route, ignores_case=before.ignores_case or url.ignores_case), name)
+    def _make_handover(self, old_route: IngressRoute, url: IngressRoute) -> Handover:
+        """Return a handover with a copy of the predecessor's route that claims only what `url` claims."""
+        version = self._find_routed_version(old_route.app)
+        port_name = version.ports[old_route.index].name if version and old_route.index < len(version.ports) else None
+        route = replace(old_route, hosts=url.hosts, paths=url.paths, port=url.port, deployment_group=None)
+        return Handover(replace(route, ignores_case=old_route.ignores_case or url.ignores_case), port_name)
 
-    def _make_route(self, handover: Handover, successor: IngressRoute) -> IngressRoute:
-        """Return the route of a moving URL, for the version to which its predecessor's requests go now."""
-        route, app_id = add_restrictions(handover.route, [successor, handover.route]), handover.route.app
+    def _make_temporary_route(self, handover: Handover, new_route: IngressRoute) -> IngressRoute:
+        """Return the route of a moving URL. It leads to the version of the predecessor that gets requests now."""
+        route = add_restrictions(handover.route, [new_route, handover.route])
         # With the predecessor's weight alone, the route could lose against a shorter path of a third app.
-        route = replace(route, weight=max(route.weight, successor.weight))
-        version, newest = self._find_routed_version(app_id), self.core.specs.get(app_id)
+        route = replace(route, weight=max(route.weight, new_route.weight))
+        version, newest = self._find_routed_version(handover.route.app), self.core.specs.get(handover.route.app)
         if not (version and list_routes(version)):
             return route
-        own_routes = compute_interim_routes(version, newest if isinstance(newest, App) else version)
 
-        def rank(own: IngressRoute) -> tuple[bool, bool, bool]:
-            has_same_name = bool(handover.port_name) and version.ports[own.index].name == handover.port_name
-            return has_same_name, bool(own.hosts and route.hosts), own.index == route.index
+        # The predecessor's ports may have changed since the move began, so use its most similar current route.
+        def rate_similarity(candidate: IngressRoute) -> tuple[bool, bool, bool]:
+            has_same_name = bool(handover.port_name) and version.ports[candidate.index].name == handover.port_name
+            return has_same_name, bool(candidate.hosts and route.hosts), candidate.index == route.index
 
-        own = max(own_routes, key=rank)
-        rules = own if UrlIndex([own]).find(handover.claim) else route
-        route = replace(route, index=own.index, protocol=own.protocol, strip_prefix=rules.strip_prefix)
-        return add_restrictions(route, [own])
+        candidates = compute_interim_routes(version, newest if isinstance(newest, App) else version)
+        current = max(candidates, key=rate_similarity)
+        strip_prefix = current.strip_prefix if UrlIndex([current]).find(handover.claim) else route.strip_prefix
+        route = replace(route, index=current.index, protocol=current.protocol, strip_prefix=strip_prefix)
+        return add_restrictions(route, [current])
 
     def _find_routed_version(self, app_id: str) -> App | None:
         version = self.switch.held.get(app_id) or self.core.specs.get(app_id) or self.core.departing.get(app_id)
         return version if isinstance(version, App) else None
 
-    def _is_taken(self, app_id: str, handover: Handover) -> bool:
+    def _can_take_url(self, app_id: str, handover: Handover) -> bool:
         """Return whether the successor `app_id` can have the URL."""
         app, route = self.core.specs.get(app_id), self.core.routes.requested_urls.find(handover.claim)
         if handover.is_taken or not (app and app.instances and route and route.app == app_id):
@@ -166,15 +171,17 @@ class Handovers:
         current = [instance for instance in instances if config_version(instance.app) == config_version(app)]
         if len(current) < len(instances) and _lifts_restriction(handover.route, route):
             return False
+
         predecessors = self.core.instances(handover.route.app) if self._find_routed_version(handover.route.app) else ()
         if not any(instance.goal is Goal.RUNNING for instance in predecessors):
             return True
-        return app_id not in self.switch.held and any(self._is_available(one, route.index) for one in current)
+        has_new_routes = app_id not in self.switch.held
+        return has_new_routes and any(self._is_available(instance, route.index) for instance in current)
 
     def _is_available(self, instance: Instance, index: int) -> bool:
         if self.core.upstream_state(instance) != "ready":
             return False
-        # No port is required of a new app, so without checks it counts as available before it listens.
+        # A new app without health checks counts as available before it listens, so its port is tested too.
         is_listening = self.core.ports.query_state(instance, index) in (PortState.OPEN, PortState.UNKNOWN)
         return is_listening and self.assessor.assess(instance).state is Availability.AVAILABLE
 
