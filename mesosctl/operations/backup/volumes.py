@@ -28,6 +28,7 @@ from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.fill_progress import FillProgress
+from mesosctl.operations.storage.instance_stopper import WAIT_SECONDS, InstanceNotBack
 from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
@@ -36,14 +37,7 @@ from mesosctl.operations.storage.volume_data import (
     show_no_progress,
 )
 from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, VolumeReader
-from mesosctl.operations.storage.volume_users import (
-    NO_STOP,
-    UNFINISHED_RESTORE,
-    WAIT_SECONDS,
-    InstanceNotBack,
-    VolumeUsers,
-    advise_finishing_restore,
-)
+from mesosctl.operations.storage.volume_users import NO_STOP, UNFINISHED_RESTORE, VolumeUsers, advise_finishing_restore
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model.answers.residents import Resident
@@ -161,9 +155,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         volume_users = VolumeUsers.ask(context, measure_holdings(context))
         unreachable_hosts = {agent.host for agent in volume_users.holdings if agent.error}
         reported_volumes = {
-            volume.id: volume
-            for volume in volume_users.list_volumes_except_spares()
-            if volume.host not in unreachable_hosts
+            volume.id: volume for volume in volume_users.list_current_volumes() if volume.host not in unreachable_hosts
         }
         unavailable_apps = {volume.app for volume in marathon_volumes if volume.id not in reported_volumes}
         selected = [volume for volume in marathon_volumes if is_selected(volume.app, self.selection)]

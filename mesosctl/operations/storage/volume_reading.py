@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.context import ClusterWriter
+from mesosctl.operations.storage.instance_stopper import InstanceStopper
 from mesosctl.operations.storage.local_copy import CopyError, LocalCopy, SpaceDemand
 from mesosctl.operations.storage.volume_data import read_volume
-from mesosctl.operations.storage.volume_users import Pauses
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
 Stream = Generator[bytes]
@@ -50,8 +50,7 @@ class VolumeReader:
         self.pauses: list[Pause] = []
         self._context = context
         self._copies_locally = copies_locally
-        # `Pauses` is the helper that stops instances and waits for their return. It is not a list of `Pause` records.
-        self._stopper = Pauses(context)
+        self._stopper = InstanceStopper(context)
         self._lost_copies: set[str] = set()
         """The ids of the instances whose local copy was lost. No second copy is made for them."""
 

@@ -25,6 +25,7 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage import fill_cost, volume_file
 from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill
 from mesosctl.operations.storage.fill_progress import FillProgress
+from mesosctl.operations.storage.instance_stopper import WAIT_SECONDS, InstanceStopper
 from mesosctl.operations.storage.lost_volumes import select_held
 from mesosctl.operations.storage.volume_data import (
     Meter,
@@ -36,7 +37,7 @@ from mesosctl.operations.storage.volume_data import (
 )
 from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarTarget
 from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, Pause, VolumeReader
-from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
+from mesosctl.operations.storage.volume_users import NO_STOP, VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings, require_all_agents_answered, volume_name
 from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.shared.marathon_model import parse_app, parse_pod
@@ -196,14 +197,14 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
         volume = (
             volume
-            or self.choice.select_from(volume_users.without_leftovers())
-            or self.choice.select_from(volume_users.list_volumes_except_spares())
+            or self.choice.select_from(volume_users.list_usable_volumes())
+            or self.choice.select_from(volume_users.list_current_volumes())
         )
 
         if volume is None:
             # An agent that has not answered might have the volume, so that is reported first.
             require_all_agents_answered(volume_users.holdings)
-            if spare := self.choice.select_from(volume_users.list_spare_volumes()):
+            if spare := self.choice.select_from(volume_users.list_inactive_copies()):
                 what = f"this volume of {spare.app} is left from an unfinished move, and is not the valid one"
                 raise RefusedError(what, where=spare.host, fix=f"`mesosctl volume list {spare.app}` shows both")
             raise RefusedError(f"no agent has a volume of {self.choice.owner}", fix="mesosctl volume list shows them")
@@ -258,10 +259,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         """
         volume_users = VolumeUsers.ask(context, measure_holdings(context))
         # An orphan that no instance refers to (a "leftover") can be chosen only by its persistence id.
-        by_id = next(
-            (volume for volume in volume_users.list_volumes_except_spares() if volume.id == self.choice.owner), None
-        )
-        candidates = [by_id] if by_id else volume_users.without_leftovers()
+        by_id = next((volume for volume in volume_users.list_current_volumes() if volume.id == self.choice.owner), None)
+        candidates = [by_id] if by_id else volume_users.list_usable_volumes()
 
         if held := select_held(volume_users.residents, self.choice.owner):
             plan = self._plan_for_held(held, context)
@@ -381,15 +380,15 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
     def _fill_existing(self, plan: ImportPlan, volume: StoredVolume, context: ClusterWriter) -> Transferred:
         self._open_progress(context).note([volume.id], trash=plan.trash)
-        pauses = Pauses(context)
-        with pauses.keep_stopped(plan.instance, [volume]):
+        stopper = InstanceStopper(context)
+        with stopper.keep_stopped(plan.instance, [volume]):
             transferred = self._fill(volume, context)
             if plan.instance:
                 with context.apis() as apis:
                     Residents(apis.marathon).note_filled(plan.instance.id)
 
         way_back = f"are in {plan.previous}" if plan.previous else "come back with `mesosctl volume restore`"
-        pauses.await_return(done=f"The data are imported; the previous ones {way_back}")
+        stopper.await_return(done=f"The data are imported; the previous ones {way_back}")
         return transferred
 
     def _fill_held(self, instance: Resident, context: ClusterWriter) -> Transferred:

@@ -10,7 +10,7 @@ from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.volumes import BackUpWithVolumes, SavedData
 from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.recovery.apps import refill
-from mesosctl.operations.storage import volume_reading, volume_users
+from mesosctl.operations.storage import instance_stopper, volume_reading, volume_users
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState
@@ -44,7 +44,7 @@ class BackedUpCluster(MovingCluster):
         self.context = ClusterWriter(cluster=loaded, limit=limit, action="backup")
         self.marathon.queue = list
         self.marathon.history = lambda app_id: []
-        monkeypatch.setattr(volume_users, "await_volume", self._await_volume)
+        monkeypatch.setattr(instance_stopper, "await_volume", self._await_volume)
         monkeypatch.setattr(refill, "await_volume", self._await_volume)
         monkeypatch.setattr(volume_reading, "read_volume", self.read_volume)
         monkeypatch.setattr("mesosctl.operations.backup.volumes.fill_volume", self._fill)
