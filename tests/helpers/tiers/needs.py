@@ -55,7 +55,6 @@ OF_TESTS = {
     "integration/proxy/test_proxy_ca.py::test_downloads": (ROOT, SQUID),
     "integration/proxy/test_proxy_trial": (SQUID, CNTLM, "tinyproxy", "curl", "wget", "git", "strace", "apt-get"),
     "integration/runtime/test_pymesos": ("gcc", "/usr/include/python3.11/Python.h"),
-    "integration/runtime/test_task_processes.py::*its_secrets": (HOSTS,),
     "integration/security/test_task_user": (HOSTS,),
     "integration/health/test_testinfra_backend": (ROOT, "/usr/sbin/sshd", "ssh", "sudo", "ip", "ps", "dpkg-query"),
     "integration/logins/test_tunnel": (ROOT, "/usr/sbin/sshd", "socat"),

@@ -114,24 +114,39 @@ def list_notes(items):
     return [item.text for item in items if item.is_note]
 
 
+def list_whole_lines(task, items):
+    """Return the lines that are shown as the task wrote them."""
+    return [line for item in items for line in list_lines([item]) if line in task.written]
+
+
+def list_lines_around_note(task, items_before, items_after):
+    """Return what the task wrote between the last whole line before a note and the first one after it."""
+    before, after = list_whole_lines(task, items_before), list_whole_lines(task, items_after)
+    # Without an index, the end of a later line can complete a line that the loss has cut. The gap then follows it.
+    if after and not task.has_pages:
+        first_of_several = {item.text.partition("\n")[0] for item in items_after if "\n" in item.text[:-1]}
+        after = after[1:] if after[0] in first_of_several else after
+
+    written = list(task.written)
+    start = written.index(before[-1]) + 1 if before else 0
+    end = written.index(after[0]) if after else len(written)
+    return written[start:end]
+
+
 def assert_whole_or_noted(task, items, wanted):
     """Check that the lines are in order, and that a note stands wherever a wanted one is missing."""
-    numbers = {line: number for number, line in enumerate(task.written)}
-    wanted_numbers = {numbers[line] for line in wanted}
-    previous, is_noted = -1, False
-    for item in items:
-        # Without an index, nobody knows whether a rotation has lost something.
-        is_noted |= item.is_note and (item.text in (GAP, ROTATED_AWAY) or not task.has_pages)
-        for line in list_lines([item]):
-            if line not in numbers:
-                assert list_notes(items), "only a loss cuts a line"
-                continue
-            assert numbers[line] > previous
-            assert is_noted or wanted_numbers.isdisjoint(range(previous + 1, numbers[line]))
-            # The end of a later line can complete a line that a loss has cut.
-            is_noted &= not task.has_pages and len(item.text) > len(line) + 1 and item.text.startswith(line)
-            previous = numbers[line]
-    assert is_noted or wanted_numbers.isdisjoint(range(previous + 1, len(numbers)))
+    whole_lines = list_whole_lines(task, items)
+    shown = set(whole_lines)
+    assert whole_lines == [line for line in task.written if line in shown], "lines are repeated or out of order"
+    if not list_notes(items):
+        assert all(line in shown for item in items for line in list_lines([item])), "a line is cut without a note"
+
+    noted = set()
+    for place, item in enumerate(items):
+        # Without an index, nobody knows whether a rotation has lost something, so every note counts.
+        if item.is_note and (item.text in (GAP, ROTATED_AWAY) or not task.has_pages):
+            noted.update(list_lines_around_note(task, items[:place], items[place:]))
+    assert set(wanted) - shown <= noted, "lines are missing without a note"
 
 
 STEPS = st.one_of(

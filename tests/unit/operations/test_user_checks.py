@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.clients.probe_app import PROBE_APP, PROBE_LABEL
+from mesosctl.errors import ExitCode
 from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.regressions import urls
@@ -15,6 +16,9 @@ from mesosctl.tasks.mesos.flags import agent_flags
 from tests.helpers.toolkit.fake_services import AGENTS, FakeServices
 from tests.helpers.toolkit.fake_user_answers import make_certificate
 from tests.helpers.toolkit.fake_workload import VERSION, app, url
+
+REQUESTS_PER_ROUND = 3
+"""How many requests it takes to test each URL of the fake cluster once."""
 
 
 @pytest.fixture
@@ -46,11 +50,12 @@ def edit_marathon(cluster, **app_state):
 def test_a_lost_url_fails_every_run_until_its_loss_is_accepted(cluster, lines, fault):
     edit_ingress(cluster, lines)
     for _ in range(2):
-        said = cluster.bootstrap(expect=1)
+        said = cluster.bootstrap(expect=ExitCode.FAILED)
         assert f"https://shop.apps.example/ of /web on m1: {fault}" in said
         assert 'The way back: ingress.internal_networks: ["127.0.0.0/8", ' in said
     cluster.bootstrap("--accept", "lost-urls")
-    assert (cluster.baselines, cluster.user.deployments) == ({}, 0)
+    assert not cluster.baselines
+    assert cluster.user.deployments == 0, "an edit of the ingress needs no test app"
 
     cluster.set("ingress.timeout", 40)
     cluster.bootstrap()  # what did not work before fails no run
@@ -58,13 +63,14 @@ def test_a_lost_url_fails_every_run_until_its_loss_is_accepted(cluster, lines, f
 
 def test_a_url_that_fails_only_for_a_moment_is_not_lost(cluster):
     def recover(_):
-        if cluster.user.url_requests > 3:  # three requests make the baseline
+        if cluster.user.url_requests > REQUESTS_PER_ROUND:
             cluster.user.trigger = None
 
     edit_ingress(cluster, ["connected", "answered", "unavailable"])
     cluster.on_question = recover
     cluster.bootstrap()
-    assert (cluster.user.url_requests, cluster.baselines) == (9, {})
+    assert cluster.user.url_requests == 3 * REQUESTS_PER_ROUND, "before the edit, while it fails, and once it works"
+    assert not cluster.baselines
 
 
 def test_accepting_the_announced_loss_of_one_app_does_not_cover_another(cluster):
@@ -72,15 +78,16 @@ def test_accepting_the_announced_loss_of_one_app_does_not_cover_another(cluster)
     ingress, served = cluster.hosts["m1"], (make_certificate("old.example"),)
     ingress.facts = replace(ingress.facts, tls=replace(ingress.facts.tls, ingress_certificates=served))
     edit_ingress(cluster, ["connected", "answered", "forbidden"])
-    assert "/old (old.example) [lost-urls]" in cluster.bootstrap(expect=4)
+    assert "/old (old.example) [lost-urls]" in cluster.bootstrap(expect=ExitCode.REFUSED)
 
-    assert "of /web on m1: the ingress answers 403" in cluster.bootstrap("--accept", "lost-urls", expect=1)
+    said = cluster.bootstrap("--accept", "lost-urls", expect=ExitCode.FAILED)
+    assert "of /web on m1: the ingress answers 403" in said
     assert cluster.baselines
 
 
 def test_a_name_that_waits_for_acme_is_not_checked(cluster):
     edit_ingress(cluster, ["connected", "answered", *make_certificate("fallback").splitlines()])
-    said = cluster.bootstrap(expect=1)
+    said = cluster.bootstrap(expect=ExitCode.FAILED)
     assert "https://shop.apps.example/ of /web on m1: the certificate is not for this name" in said
     assert "http://shop.apps.example/" not in said
     cluster.set("ingress.acme", {"accept_terms": True})
@@ -103,8 +110,12 @@ def test_an_app_that_somebody_destroys_has_lost_no_url(cluster):
 
 def test_a_new_app_that_fails_twice_fails_the_run_until_the_revert(cluster):
     edit_marathon(cluster, lastTaskFailure={"version": VERSION, "message": "Command exited with status 78"})
-    assert "lost-launch: a new app does not start: it gets no variable PORT0" in cluster.bootstrap(expect=1)
-    assert (cluster.user.deployments, cluster.user.url_requests, PROBE_APP in cluster.apps) == (3, 0, False)
+    said = cluster.bootstrap(expect=ExitCode.FAILED)
+    assert "lost-launch: a new app does not start: it gets no variable PORT0" in said
+    assert cluster.user.deployments == 3, "once before the edit, and twice after it"
+    assert cluster.user.url_requests == 0, "an edit of Marathon needs no test of URLs"
+    assert PROBE_APP not in cluster.apps
+
     cluster.revert()
     cluster.bootstrap()
     assert not cluster.baselines
@@ -117,20 +128,24 @@ def test_the_failure_of_a_new_app_can_be_accepted(cluster):
 
 
 @pytest.mark.parametrize(
-    ("refusal", "full", "code"), [("", (), 1), ("", AGENTS, 0), ("over-limit", (), 0), ("invalid", (), 1)]
+    ("refusal", "full_agents", "lacks_room"),
+    [("", (), False), ("", AGENTS, True), ("over-limit", (), True), ("invalid", (), False)],
 )
-def test_lack_of_room_for_the_app_is_no_loss(cluster, refusal, full, code):
+def test_lack_of_room_for_the_app_is_no_loss(cluster, refusal, full_agents, lacks_room):
     edit_marathon(cluster, tasks=[])
-    cluster.user.refusal, cluster.on_restart = refusal, lambda *_: cluster.full.update(full)
-    assert ("not checked whether a new app starts" in cluster.bootstrap(expect=code)) == (code == 0)
+    cluster.user.refusal = refusal
+    cluster.on_restart = lambda *_: cluster.full.update(full_agents)
+    said = cluster.bootstrap(expect=ExitCode.OK if lacks_room else ExitCode.FAILED)
+    assert ("not checked whether a new app starts" in said) == lacks_room
 
 
-@pytest.mark.parametrize("labels", [{PROBE_LABEL: "true"}, {}])
-def test_only_our_own_leftover_is_deleted_and_it_is_never_the_first_app(cluster, labels):
+@pytest.mark.parametrize(("labels", "is_kept"), [({PROBE_LABEL: "true"}, False), ({}, True)])
+def test_only_our_own_leftover_is_deleted_and_it_is_never_the_first_app(cluster, labels, is_kept):
     cluster.apps = {PROBE_APP: app(PROBE_APP, labels=labels)}
     edit_marathon(cluster)
     cluster.bootstrap()
-    assert (PROBE_APP in cluster.apps, cluster.user.deployments) == (not labels, 0)
+    assert (PROBE_APP in cluster.apps) == is_kept
+    assert cluster.user.deployments == 0
 
 
 def test_the_plan_predicts_lost_certificates_lost_agents_and_exceeded_limits(cluster):
@@ -144,14 +159,14 @@ def test_the_plan_predicts_lost_certificates_lost_agents_and_exceeded_limits(clu
     cluster.apps["/plain"] |= {"constraints": [["rack", "IS", "r1"]], "cmd": "x" * 5000}
 
     cluster.set("ingress.domains", ["*.shop.example"])
-    refusals = cluster.bootstrap(command=["plan"], expect=4)
+    refusals = cluster.bootstrap(command=["plan"], expect=ExitCode.REFUSED)
     assert "/web (shop.apps.example) [lost-urls]" in refusals
     assert "/plain [lost-host]" in refusals
 
     cluster.revert()
     cluster.set("mesos.agent.attributes.rack", "r1")
     cluster.set("marathon.limits.definition_size", 4096)
-    assert "nor be created again: /plain\n" in cluster.bootstrap(command=["plan"], expect=2)
+    assert "nor be created again: /plain\n" in cluster.bootstrap(command=["plan"], expect=ExitCode.CHANGES_PENDING)
 
 
 def test_the_sample_has_the_only_internal_app_among_many(cli):
@@ -159,7 +174,8 @@ def test_the_sample_has_the_only_internal_app_among_many(cli):
     apps = [app(f"/a{number}", urls=[url(f"http://a{number}.test/", f"a{number}.test")]) for number in range(100)]
     apps[-1]["labels"] = {"HAPROXY_GROUP": "internal"}
     sample = urls.choose_sample(load_inventory(Path("inventory.yaml")), apps)
-    assert (len(sample), sum(request.app == "/a99" for request in sample)) == (urls.SAMPLE_SIZE, 2)
+    assert len(sample) == urls.SAMPLE_SIZE
+    assert sum(request.app == "/a99" for request in sample) == 2, "one request for HTTP, and one for HTTPS"
 
 
 def test_a_certificate_needs_the_name_the_dates_and_only_our_own_signature():

@@ -10,6 +10,7 @@ import pytest
 from mesosctl.cli.output.tasks_and_volumes import describe_trash_fate, format_released_volumes
 from mesosctl.clients.trash import DeletedEntry, Holdings, Trash
 from mesosctl.clients.volumes import Task
+from mesosctl.errors import ExitCode
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.operations.backup.trees import RestoreLosses
 from mesosctl.operations.recovery.orphaned_workloads import Losses
@@ -28,8 +29,18 @@ pytestmark = pytest.mark.usefixtures("hosts")
 
 
 def changes(agents):
-    calls = ((name, arguments) for name, arguments, _ in agents.method_calls if name != "holdings")
-    return [(name, entry.entry, *(getattr(each, "id", each) for each in rest)) for name, (entry, *rest) in calls]
+    """Return what the agents were told to do, as (method, trash entry) or (method, trash entry, target's id)."""
+    requested = []
+    for method, arguments, _ in agents.method_calls:
+        if method != "holdings":
+            trashed_volume, *targets = arguments
+            target_ids = [target if isinstance(target, str) else target.id for target in targets]
+            requested.append((method, trashed_volume.entry, *target_ids))
+    return requested
+
+
+def unwrap(text):
+    return " ".join(text.split())
 
 
 @pytest.mark.parametrize(
@@ -46,7 +57,7 @@ def changes(agents):
 )
 def test_a_restore_finds_its_volume(mesosctl, agents, words, volumes, change):
     report(agents, trashed(), *volumes)
-    mesosctl(f"volume restore {words} -n", 2)
+    mesosctl(f"volume restore {words} -n", ExitCode.CHANGES_PENDING)
     assert not changes(agents)
     mesosctl(f"volume restore {words} -y")
     assert changes(agents) == [change]
@@ -66,7 +77,7 @@ def test_a_restore_finds_its_volume(mesosctl, agents, words, volumes, change):
 )
 def test_a_restore_that_is_unsafe_or_ambiguous_is_refused(mesosctl, agents, words, volumes, advice):
     report(agents, trashed(), *volumes)
-    assert advice in mesosctl(f"volume restore {words} -y", 4).err
+    assert advice in mesosctl(f"volume restore {words} -y", ExitCode.REFUSED).err
     assert not changes(agents)
 
 
@@ -76,12 +87,14 @@ def test_no_plan_promises_the_trash_of_a_disk_that_is_too_full(mesosctl, agents,
     report(agents, trashed(trash_room=room), volume)
     losses = Losses(volumes=(volume,), trash={"a1": "7days"}, too_full=() if volume.trash_keeps() else (volume.id,))
     plans = (
-        mesosctl("volume restore db --replace -n", 2).out,
-        mesosctl("volume restore db -y", 4).err,
+        mesosctl("volume restore db --replace -n", ExitCode.CHANGES_PENDING).out,
+        mesosctl("volume restore db -y", ExitCode.REFUSED).err,
         *format_released_volumes(agents.holdings.return_value),
         *losses.describe_volumes(),
     )
-    assert ["go to the trash" in " ".join(plan.split()) for plan in plans] == [is_promised] * 4
+    assert len(plans) == 4
+    for plan in plans:
+        assert ("go to the trash" in unwrap(plan)) == is_promised, plan
     assert ("may be deleted" in mesosctl("volume list").err) is not is_promised
 
 
@@ -93,14 +106,16 @@ def test_every_plan_has_a_caveat_for_the_trash_of_a_filling_disk(mesosctl, agent
     losses = Losses(volumes=(volume,), trash={"a1": "7days"}, trash_caveats={volume.id: volume.trash_caveat()})
     restore = RestorePlan(resumed=False, others=[], lost=RestoreLosses((), ()), cost=FillCost(replaced=[volume]))
     plans = (
-        mesosctl("volume restore db --replace -n", 2).out,
-        mesosctl("volume restore db -y", 4).err,
-        mesosctl("volume restore e1 --to other -n", 2).out,
+        mesosctl("volume restore db --replace -n", ExitCode.CHANGES_PENDING).out,
+        mesosctl("volume restore db -y", ExitCode.REFUSED).err,
+        mesosctl("volume restore e1 --to other -n", ExitCode.CHANGES_PENDING).out,
         *format_released_volumes(agents.holdings.return_value),
         *losses.describe_volumes(),
         restore.trash_caveat("/db"),
     )
-    assert ["unless its disk gets 85% full" in " ".join(plan.split()) for plan in plans] == [has_caveat] * 6
+    assert len(plans) == 6
+    for plan in plans:
+        assert ("unless its disk gets 85% full" in unwrap(plan)) == has_caveat, plan
 
 
 def test_imported_data_may_make_a_disk_a_filling_one():
@@ -139,8 +154,8 @@ def test_all_volumes_that_a_restore_fills_count_against_the_room_for_the_trash(s
 
 def test_a_purge_takes_only_what_it_names(mesosctl, agents):
     report(agents, live(), trashed(), trashed("e2"), trashed("e3", app="/other"))
-    mesosctl("volume purge -y", 64)
-    mesosctl("volume purge e3 nothing -y", 1)
+    mesosctl("volume purge -y", ExitCode.USAGE)
+    mesosctl("volume purge e3 nothing -y", ExitCode.FAILED)
     mesosctl("volume purge db e1 -y")
     assert changes(agents) == [("purge", "e1"), ("purge", "e2")]
 
@@ -148,16 +163,18 @@ def test_a_purge_takes_only_what_it_names(mesosctl, agents):
 def test_a_purge_deletes_nothing_if_one_entry_has_a_mount(mesosctl, agents):
     report(agents, trashed(), trashed("e2", mounts=("/trash/e2/my archive",)))
     for option in ("-n", "-y"):
-        assert "umount '/trash/e2/my archive'" in mesosctl(f"volume purge --all {option}", 4).err
+        assert "umount '/trash/e2/my archive'" in mesosctl(f"volume purge --all {option}", ExitCode.REFUSED).err
     assert changes(agents) == []
 
 
 def test_a_silent_agent_is_not_taken_for_an_empty_one(mesosctl, agents):
     report(agents, trashed(), silent=True)
-    document = json.loads(mesosctl("volume list -o json", 1).out)
-    assert (len(document["volumes"]), document["silent_agents"]) == (1, [{"host": "a2", "error": "no answer"}])
+    document = json.loads(mesosctl("volume list -o json", ExitCode.FAILED).out)
+    assert len(document["volumes"]) == 1
+    assert document["silent_agents"] == [{"host": "a2", "error": "no answer"}]
+
     for words in ("purge --all", "purge db", "restore db"):
-        mesosctl(f"volume {words} -y", 1)
+        mesosctl(f"volume {words} -y", ExitCode.FAILED)
     mesosctl("volume purge e1 -y")
     assert changes(agents) == [("purge", "e1")]
 
@@ -174,7 +191,7 @@ def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, 
     hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, running=frozenset({"mesos-agent"}))
     tasks = (Task("a1", "/unknown", "unknown.1", "marathon", "f"),)
     report(agents, live(), trashed(), live("/big", path="/disks/b"), tasks=tasks)
-    screen = mesosctl(line, 2 if line.endswith("-n") else 0).out
+    screen = mesosctl(line, ExitCode.CHANGES_PENDING if line.endswith("-n") else ExitCode.OK).out
     assert "/unknown: 1 task on a1 will be killed" in screen
     assert f"/db: volume data on a1 will be deleted\n    {live().path}" in screen
     assert "/db: trashed volume e1 on a1 will be deleted" in screen
@@ -185,7 +202,7 @@ def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, 
 def test_a_volume_that_does_not_move_stays_on_the_host_that_leaves(mesosctl, hosts, agents, line):
     hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, running=frozenset({"mesos-agent"}))
     report(agents, live(), trashed(), live("/big", path="/disks/b"))
-    screen = mesosctl(line, 2 if line.endswith("-n") else 0).out
+    screen = mesosctl(line, ExitCode.CHANGES_PENDING if line.endswith("-n") else ExitCode.OK).out
     kept = f"/var/lib/mesos/agent/.mesosctl-kept-volumes/r/{live().id}"
     assert f"/db: volume data on a1 will stay on that host, in:\n    {kept}" in screen
     assert "/big: volume data on a1 will stay on that host, in:\n    /disks/b" in screen
@@ -206,7 +223,8 @@ def test_keeping_a_volume_overwrites_nothing_that_was_kept_before(tmp_path):
 
     folder = tmp_path / kept_volumes.FOLDER
     assert sorted(path.read_text() for path in folder.glob("r/*/rows")) == ["first", "second"]
-    assert (Path(kept.path, "rows").read_text(), folder.stat().st_mode & 0o777) == ("second", 0o700)
+    assert Path(kept.path, "rows").read_text() == "second"
+    assert folder.stat().st_mode & 0o777 == 0o700
 
 
 @pytest.mark.parametrize(("options", "deletes"), [("--data", True), ("", False)])
@@ -215,7 +233,8 @@ def test_the_work_dir_of_a_stopped_agent_is_listed(mesosctl, hosts, agents, opti
     hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=on_disk)
     screen = mesosctl(f"reset {options} --yes-really demo").out
     assert "/db: 1 task on a1 will be killed" in screen
-    assert [each.path in screen for each in (live(), trashed())] == [deletes, deletes]
+    assert (live().path in screen) == deletes
+    assert (trashed().path in screen) == deletes
     assert not agents.method_calls
 
 
@@ -225,5 +244,7 @@ def test_an_agent_without_a_trash_still_reports_its_volumes():
     with serving(lambda _, path, __: (200, state) if path == "/state" else (404, b"")) as agent:
         trash = Trash(cluster(), lambda url: HttpClient(agent.url))
         [below], [beside] = trash.holdings_below(["/"]), trash.holdings_below(["/d"])
-    assert ([each.path for each in below.volumes], below.retention, below.error) == ([live().path], 0, None)
+    assert [volume.path for volume in below.volumes] == [live().path]
+    assert below.retention == 0
+    assert below.error is None
     assert not beside.volumes
