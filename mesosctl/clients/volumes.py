@@ -167,10 +167,10 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
             host=host,
             app=_decode_app_id(_MARATHON_TASK.fullmatch(task_id)),
             id=task_id,
-            framework=facts.frameworks.get(framework_id, framework_id),
+            framework=facts.framework_names.get(framework_id, framework_id),
             framework_id=framework_id,
         )
-        for task_id, framework_id in facts.owners.items()
+        for task_id, framework_id in facts.framework_id_by_task.items()
     )
 
     return AgentReport(host, tuple(volumes), tuple(tasks))

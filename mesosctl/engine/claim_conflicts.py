@@ -214,7 +214,7 @@ def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts
     unit = holder.unit.removesuffix(".service")
     # The unit has the name of a Mesos OS package that mesosctl has installed. Such a package starts its own unit during
     # the installation, and mesosctl will disable that unit.
-    if unit in facts.mesos.packages:
+    if unit in facts.mesos.own_packages:
         return True
     if holder.program in installed and (facts.init != "systemd" or unit == holder.program):
         # The holder is one of mesosctl's services. It may be a different service than `service`, if the operator has

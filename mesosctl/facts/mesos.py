@@ -97,10 +97,38 @@ class LoginFacts:
 class MesosFacts:
     """Facts about the Mesos and Marathon of a host: their configuration and data."""
 
+    # Configuration
     master: ServiceConfiguration | None = None
     """None if the host has no master. Likewise, `agent` and `marathon` are None if the host lacks them."""
     agent: ServiceConfiguration | None = None
     marathon: ServiceConfiguration | None = None
+    master_addresses: tuple[str, ...] = ()
+    """The addresses of all masters, from the host's start scripts."""
+    unreadable_paths: tuple[str, ...] = ()
+    """The paths of the configuration files that cannot be read."""
+
+    # Installed software
+    installed_services: frozenset[str] = frozenset()
+    """The services that mesosctl has installed, including services that the inventory no longer assigns to the host."""
+    prefixes: tuple[str, ...] = ()
+    """Every installation prefix of Mesos (the inventory's `mesos.prefix`) that the host has had."""
+    marathon_homes: tuple[str, ...] = ()
+    """Every installation folder of Marathon (the inventory's `marathon.home`) that the host has had."""
+    own_packages: tuple[str, ...] = ()
+    """The OS packages that mesosctl has installed, for whatever role."""
+    preinstalled_runtimes: Mapping[str, str] = field(default_factory=dict)
+    """By service name, the runtime that someone else has installed at the service's declared path.
+
+    The value is "" if there is no program at that path. mesosctl's own installation, under /opt/mesos, does not count.
+    """
+    foreign_services: Mapping[str, str] = field(default_factory=dict)
+    """The masters, agents and Marathons that use a declared port, but were not started by mesosctl.
+
+    Each key is a service name. The value has the PID and the systemd unit of the process. mesosctl will replace such a
+    process with its own service.
+    """
+
+    # Accounts and secrets
     marathon_login_home: str = ""
     """The folder in which Marathon is installed, if its file of credentials has a password for its API."""
     logins: LoginFacts = LoginFacts()
@@ -112,39 +140,33 @@ class MesosFacts:
     """The host's copy of the user accounts for the cluster's APIs."""
     secret_keys: SecretKeys = field(default=(), repr=False)
     """The keys with which the host's Marathon encrypts the secrets of apps."""
-    data: frozenset[str] = frozenset()
+
+    # State of the master and the agent
+    registry_paths: frozenset[str] = frozenset()
     """The paths at which a master's registry, its database of agents, exists.
 
     Both the current work_dir and the declared work_dir are searched. The bundled runtime keeps the registry in
     `…/registry`, and Apache Mesos keeps it in `…/replicated_log`.
     """
+    registered_as: str = ""
+    """The host name under which the agent last registered, even if its flags differ. Only for the bundled runtime."""
     has_tested_container: bool = False
     """Whether the host has the file `CONTAINER_TESTED`."""
-    masters: tuple[str, ...] = ()
-    """The addresses of all masters, from the host's start scripts."""
-    registered_as: str = ""
-    """The host name under which the agent last registered, which may differ from its current flags.
 
-    Only the bundled runtime records this name.
-    """
+    # Tasks
     tasks: tuple[str, ...] = ()
     """Ids of the tasks that run on the agent, from its checkpoints."""
     unstarted_tasks: frozenset[str] = frozenset()
     """Those of the `tasks` that have not reported any status, because their executor has never reached the agent."""
     grouped_tasks: tuple[str, ...] = ()
-    """Ids of the tasks that may share an executor with other tasks.
-
-    These are the tasks of pods, and the tasks of frameworks that bring their own executors.
-    """
-    owners: Mapping[str, str] = field(default_factory=dict)
-    """By task id, the id of the framework that owns the task."""
-    recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
-    """By task id, the number of seconds for which the task survives while its agent is down.
-
-    Only the bundled runtime records this time.
-    """
-    frameworks: Mapping[str, str] = field(default_factory=dict)
+    """Ids of the tasks that may share an executor: those of pods, and of frameworks with their own executors."""
+    framework_id_by_task: Mapping[str, str] = field(default_factory=dict)
+    framework_names: Mapping[str, str] = field(default_factory=dict)
     """By framework id, the names of the frameworks on the agent. Only for the bundled runtime."""
+    recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
+    """By task id, the seconds for which the task survives while its agent is down. Only for the bundled runtime."""
+
+    # Persistent volumes
     volume_paths: tuple[str, ...] = ()
     """The persistent volumes in the agent's work_dir."""
     volume_roles: frozenset[str] = frozenset()
@@ -152,41 +174,12 @@ class MesosFacts:
     trash_paths: tuple[str, ...] = ()
     """The destroyed volumes that the agent still keeps in its work_dir."""
     reserved_paths: tuple[str, ...] = ()
-    """The paths that occur in the agent's checkpoint of reservations and volumes.
-
-    They are only collected if the agent has data disks.
-    """
-    present: Mapping[str, str] = field(default_factory=dict)
-    """By service name, the runtime that someone else has installed at the service's declared path.
-
-    The value is "" if there is no program at that path. mesosctl's own installation, under /opt/mesos, does not count.
-    """
-    unreadable_paths: tuple[str, ...] = ()
-    """The paths of the configuration files that cannot be read."""
-    installed: frozenset[str] = frozenset()
-    """The services that mesosctl has installed, including services that the inventory no longer assigns to the host."""
-    prefixes: tuple[str, ...] = ()
-    """Every installation prefix of Mesos (the inventory's `mesos.prefix`) that the host has had."""
-    homes: tuple[str, ...] = ()
-    """Every installation folder of Marathon (the inventory's `marathon.home`) that the host has had."""
-    foreign_services: Mapping[str, str] = field(default_factory=dict)
-    """The masters, agents and Marathons that use a declared port, but were not started by mesosctl.
-
-    Each key is a service name. The value has the PID and the systemd unit of the process. mesosctl will replace such a
-    process with its own service.
-    """
-    packages: tuple[str, ...] = ()
-    """The OS packages that mesosctl has installed, for whatever role."""
+    """The paths in the agent's checkpoint of reservations and volumes. Only for an agent with data disks."""
 
     @property
     def started_tasks(self) -> tuple[str, ...]:
         """The tasks that a change could interrupt."""
         return tuple(task for task in self.tasks if task not in self.unstarted_tasks)
-
-    @property
-    def volumes(self) -> int:
-        """The number of persistent volumes."""
-        return len(self.volume_paths)
 
     @property
     def agent_hostname(self) -> str | None:
@@ -209,11 +202,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> MesosFacts:
-    """Parse the output of `facts/mesos.sh`, which consists of `KEY VALUE` lines.
-
-    `answer.first(key)` returns the first value for a key, or "". `all` returns all the values, and `pairs` splits each
-    value at its first space.
-    """
+    """Parse the `KEY VALUE` lines of `facts/mesos.sh`. The script prints them with `tell KEY` or `note KEY`."""
     installed_items = _list_installed_services(answer)
     config_folders = _find_parent_folders(installed_items, r"/mesos-(?:master|agent)-env\.sh")
     # Reduce the path of a unit file or init script to the name of its service.
@@ -223,6 +212,17 @@ def read(answer: PrintedValues) -> MesosFacts:
         master=_parse_configuration(answer, "mesos-master"),
         agent=_parse_configuration(answer, "mesos-agent"),
         marathon=_parse_configuration(answer, "marathon"),
+        master_addresses=tuple(line.strip() for line in answer.all("mesos_address")),
+        unreadable_paths=tuple(dict.fromkeys(path for _, path in answer.pairs("mesos_unread"))),
+        installed_services=frozenset(service_names),
+        # The configuration is in PREFIX/etc/mesos, except that the prefix /usr has it in /etc/mesos.
+        prefixes=tuple(
+            "/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in config_folders
+        ),
+        marathon_homes=_find_parent_folders(installed_items, r"/bin/start-marathon"),
+        own_packages=tuple(answer.all("package")),
+        preinstalled_runtimes=dict(answer.pairs("mesos_present")),
+        foreign_services=dict(answer.pairs("mesos_stranger")),
         marathon_login_home=answer.first("marathon_login_home"),
         # The script prints the names of the `LoginFacts` fields that are true, such as `uses_own`.
         logins=LoginFacts(**dict.fromkeys(answer.all("mesos_login"), True)),
@@ -230,31 +230,20 @@ def read(answer: PrintedValues) -> MesosFacts:
         framework_accounts=tuple(answer.all("mesos_framework_account")),
         users=_parse_user_list(answer),
         secret_keys=merge_keys(filter(KEY.fullmatch, answer.all("mesos_secret_key"))),
-        data=frozenset(answer.all("mesos_data")),
-        has_tested_container=bool(answer.first("container_tested")),
-        masters=tuple(line.strip() for line in answer.all("mesos_address")),
+        registry_paths=frozenset(answer.all("mesos_data")),
         registered_as=answer.first("mesos_registered_as"),
+        has_tested_container=bool(answer.first("container_tested")),
         tasks=tuple(answer.all("mesos_task")),
         unstarted_tasks=frozenset(answer.all("mesos_unstarted")),
         grouped_tasks=tuple(answer.all("mesos_grouped")),
-        owners={task: framework for framework, task in answer.pairs("mesos_owner")},
+        framework_id_by_task={task: framework for framework, task in answer.pairs("mesos_owner")},
+        framework_names=dict(answer.pairs("mesos_framework")),
         recovery_timeouts={task: float(seconds) for seconds, task in answer.pairs("mesos_waits")},
-        frameworks=dict(answer.pairs("mesos_framework")),
         volume_paths=tuple(answer.all("mesos_volume")),
         # A volume's path ends in `ROLE/ID`, with a space for each `/` in a nested role.
         volume_roles=frozenset(path.split("/")[-2].replace(" ", "/") for path in answer.all("mesos_volume")),
-        reserved_paths=tuple(answer.all("mesos_reserved")),
         trash_paths=tuple(answer.all("mesos_trashed")),
-        present=dict(answer.pairs("mesos_present")),
-        unreadable_paths=tuple(dict.fromkeys(path for _, path in answer.pairs("mesos_unread"))),
-        installed=frozenset(service_names),
-        # The configuration is in PREFIX/etc/mesos, except that the prefix /usr has it in /etc/mesos.
-        prefixes=tuple(
-            "/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in config_folders
-        ),
-        foreign_services=dict(answer.pairs("mesos_stranger")),
-        homes=_find_parent_folders(installed_items, r"/bin/start-marathon"),
-        packages=tuple(answer.all("package")),
+        reserved_paths=tuple(answer.all("mesos_reserved")),
     )
 
 

@@ -70,7 +70,7 @@ def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     # Find the services that somebody else has installed. `foreign_services` are services that use a port from the
     # inventory, but were not started by mesosctl. A ZooKeeper is foreign if it has a configuration that mesosctl did
     # not write.
-    foreign = facts.mesos.foreign_services.keys() - facts.mesos.installed
+    foreign = facts.mesos.foreign_services.keys() - facts.mesos.installed_services
     if facts.zookeeper.config != "absent" and not facts.zookeeper.ours:
         foreign.add("zookeeper")
 

@@ -172,7 +172,7 @@ def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
     in_use: list[str] = []
     for host in unselected_agents:
         facts = run.facts.get(host.name)
-        if not facts or facts.mesos.tasks or facts.mesos.volumes:  # an agent that does not answer may have some
+        if not facts or facts.mesos.tasks or facts.mesos.volume_paths:  # an agent that does not answer may have some
             in_use.append(host.name)
     if not in_use:
         return []
@@ -334,7 +334,7 @@ def _find_data_folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, 
             folders[path] = DataFolder(tuple(dict.fromkeys(all_entries)), tuple(dict.fromkeys(in_use)))
 
     for component in COMPONENTS:
-        installed = component.service in facts.mesos.installed
+        installed = component.service in facts.mesos.installed_services
         declared, present = component.folders(cluster, host), component.folders_in_use(facts)
         add(declared.data, component.entries.data, is_in_use=False)
         add(present.data, component.entries.data, is_in_use=installed)
@@ -380,7 +380,7 @@ def _list_first_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resou
 
 def _find_installed_components(facts: Facts) -> list[Component]:
     """Return the components that mesosctl has installed on a host, whatever its roles are now."""
-    return [component for component in COMPONENTS if component.service in facts.mesos.installed]
+    return [component for component in COMPONENTS if component.service in facts.mesos.installed_services]
 
 
 def _list_former_services(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -407,7 +407,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     own_packages = (item for item in present if isinstance(item, Packages) and not item.belongs_to_site)
     declared_packages = {name for item in own_packages for name in item.names}
     packages = tuple(
-        name for name in facts.mesos.packages if name not in declared_packages and name not in KEPT_ON_RESET
+        name for name in facts.mesos.own_packages if name not in declared_packages and name not in KEPT_ON_RESET
     )
     resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
 

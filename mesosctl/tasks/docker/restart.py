@@ -145,7 +145,7 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
     The agent is stopped and started only if mesosctl manages its service. Otherwise the shell variable `agent` is
     empty.
     """
-    is_ours = AGENT_SERVICE in facts.mesos.installed and AGENT_SERVICE not in facts.mesos.foreign_services
+    is_ours = AGENT_SERVICE in facts.mesos.installed_services and AGENT_SERVICE not in facts.mesos.foreign_services
     preamble += f"manager={facts.init} agent={AGENT_SERVICE if is_ours else ''}\n"
     preamble += read_compact_script("tasks/docker/tasks_restart.sh")
     return [

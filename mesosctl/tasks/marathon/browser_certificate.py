@@ -52,7 +52,8 @@ def read_names(file: str) -> list[str]:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the file or its removal, and the removal of the copies in Marathon's former homes."""
     path = get_path(cluster)
-    former = [FileReverted(path=f"{home}/{FILE}") for home in facts.mesos.homes if home != cluster.marathon.home]
+    homes = facts.mesos.marathon_homes
+    former = [FileReverted(path=f"{home}/{FILE}") for home in homes if home != cluster.marathon.home]
     if not (cluster.browser_certificate and host.has(Role.MARATHON)):
         return [*former, FileReverted(path=path)]
     return [*former, File(path=path, content=format_file(cluster), mode="0600", secret=True, reread_by=("marathon",))]

@@ -236,7 +236,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     The inventory's `marathon.home` may have changed over time, so every folder that the host has used is covered.
     """
     leftovers: list[Resource] = []
-    for home in dict.fromkeys((*facts.mesos.homes, cluster.marathon.home)):
+    for home in dict.fromkeys((*facts.mesos.marathon_homes, cluster.marathon.home)):
         cluster_with_home = replace(cluster, marathon=replace(cluster.marathon, home=home))
         # Pretend that the host has no roles. `configuration.resources` then returns the removal of Marathon's files.
         leftovers += configuration.resources(cluster_with_home, replace(host, roles=frozenset()), facts)

@@ -215,7 +215,7 @@ def build_renewal_resources(cluster: Cluster, host: Host, facts: Facts, flags: M
 
 def holds_volumes(facts: Facts) -> bool:
     """Return whether the host's agent has persistent volumes, or reservations on its data disks."""
-    return bool(facts.mesos.volumes or list_reserved_disks(facts))
+    return bool(facts.mesos.volume_paths or list_reserved_disks(facts))
 
 
 def list_reserved_disks(facts: Facts) -> list[str]:

@@ -130,7 +130,7 @@ def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Proble
     if not uses_default_mirror or facts.package_manager != "apt":
         return
 
-    is_installed = bool(facts.mesos.present.get("mesos-master"))
+    is_installed = bool(facts.mesos.preinstalled_runtimes.get("mesos-master"))
     if facts.os_version not in SUPPORTED_APT_SYSTEMS.get(facts.os_id, ()) and not is_installed:
         known = " and ".join(
             f"{name.title()} {', '.join(releases)}" for name, releases in SUPPORTED_APT_SYSTEMS.items()

@@ -67,7 +67,7 @@ def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
 def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether a host runs a Marathon that the operator has installed in `marathon.home`, without mesosctl."""
     may_have_own_marathon = cluster.mesos_kind is not MesosKind.BUNDLED and host.has(Role.MARATHON)
-    return may_have_own_marathon and bool(facts.mesos.present.get("marathon"))
+    return may_have_own_marathon and bool(facts.mesos.preinstalled_runtimes.get("marathon"))
 
 
 def choose_python(facts: Facts) -> Python | None:

@@ -55,7 +55,8 @@ def collect_configured_peers(facts: Facts) -> set[str]:
     """Return the names and addresses of cluster hosts that appear in this host's configuration."""
     servers = facts.identity.record.servers if facts.identity.record else ()
     ensemble = (peer.address for peer in facts.zookeeper.peers.values())
-    return {*servers, *ensemble, *facts.identity.agents, *facts.identity.master_addresses, *facts.mesos.masters}
+    masters = (*facts.identity.master_addresses, *facts.mesos.master_addresses)
+    return {*servers, *ensemble, *masters, *facts.identity.agents}
 
 
 def _is_configured_by_name(host: Host, facts: Facts) -> bool:

@@ -195,7 +195,7 @@ def _describe_losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]
         tasks += [task for task in endangered if task not in agent.unstarted_tasks]
     if tasks:
         losses.append(f"These tasks would end: {list_some(tasks, 'tasks')}")
-    volumes = sum(agent.volumes for agent in agents)
+    volumes = sum(len(agent.volume_paths) for agent in agents)
     if volumes and change.id == "agent-work-dir":
         losses.append(f"{plural(volumes, 'persistent volume')} would be lost")
     return losses

@@ -116,11 +116,11 @@ def _list_configured_servers(facts: Facts) -> set[str]:
     if facts.zookeeper.ours:  # mesosctl has written zoo.cfg
         addresses |= {peer.address.strip("[]") for peer in facts.zookeeper.peers.values()}
     for service, program in (("mesos-master", mesos.master), ("marathon", mesos.marathon)):
-        if program and service in mesos.installed:
+        if program and service in mesos.installed_services:
             addresses.update(parse_server_addresses(",".join(program.zookeeper)))
-    if "mesos-master" in mesos.installed:
-        addresses.update(mesos.masters)
-    if mesos.installed & {"mesos-agent", "marathon"}:
+    if "mesos-master" in mesos.installed_services:
+        addresses.update(mesos.master_addresses)
+    if mesos.installed_services & {"mesos-agent", "marathon"}:
         addresses.update(facts.identity.master_addresses)  # where the agent and Marathon look for the leading master
     return addresses
 

@@ -122,7 +122,7 @@ def _needs_no_move(old: str, new: str, facts: Facts) -> bool:
 
     No move is needed if no registry exists at `old`, or if the operator has already copied the registry to `new`.
     """
-    return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
+    return old.startswith("/") and (old not in facts.mesos.registry_paths or new in facts.mesos.registry_paths)
 
 
 def _get_parent_folder(path: str) -> str:
@@ -136,10 +136,8 @@ def _check_dropped_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
     """
     inventory_addresses = {name for host in cluster.hosts for name in host.aliases}
     masters_with_log = [host_facts for host_facts in facts.values() if _get_log_quorum(host_facts) is not None]
-    # A master's `mesos.masters` lists the addresses of all masters that it was configured with.
-    dropped = sorted(
-        {address for host_facts in masters_with_log for address in host_facts.mesos.masters} - inventory_addresses
-    )
+    known_addresses = {address for host_facts in masters_with_log for address in host_facts.mesos.master_addresses}
+    dropped = sorted(known_addresses - inventory_addresses)
 
     if dropped:
         yield Problem(
@@ -213,7 +211,7 @@ def _check_quorum_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 def _get_log_quorum(facts: Facts) -> int | None:
     """Return the quorum that a host's master is configured with, or None if the host has no replicated log."""
     master = facts.mesos.master
-    if not master or f"{master.flags.get('work_dir', '')}/{REPLICATED_LOG}" not in facts.mesos.data:
+    if not master or f"{master.flags.get('work_dir', '')}/{REPLICATED_LOG}" not in facts.mesos.registry_paths:
         return None
     quorum = master.flags.get("quorum", "1")
     return int(quorum) if quorum.isdecimal() else None

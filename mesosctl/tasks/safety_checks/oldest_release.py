@@ -68,7 +68,9 @@ def _describe_old_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     # With Apache's Mesos and Marathon, the hosts have no version of ours. But current releases give a host the
     # cluster's id before they configure a service there. A single server with that id is enough.
     servers = {
-        name: host for name, host in in_use.items() if host.zookeeper.ours or "mesos-master" in host.mesos.installed
+        name: host
+        for name, host in in_use.items()
+        if host.zookeeper.ours or "mesos-master" in host.mesos.installed_services
     }
     has_id = any(host.record.copy or (host.identity.record and host.identity.record.id) for host in facts.values())
     if servers and not has_id and not any(running.values()):

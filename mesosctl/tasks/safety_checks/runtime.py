@@ -25,7 +25,7 @@ def predict_runtime(cluster: Cluster, facts: Facts, program: str, current_runtim
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return BUNDLED
     if cluster.distribution == "preinstalled":
-        return facts.mesos.present.get(program, "")
+        return facts.mesos.preinstalled_runtimes.get(program, "")
     if isinstance(cluster.distribution, MesosTarball):
         # `CURRENT` is the symlink to the release in use. If it already points to this tarball, nothing will change.
         is_installed = (CURRENT, cluster.distribution.sha256) in facts.releases
@@ -43,7 +43,7 @@ def detect_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> Marath
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return MarathonKind.BUNDLED
     mesos_facts = [facts[host.name].mesos for host in cluster.with_role(Role.MARATHON) if host.name in facts]
-    has_apache_marathon = any(mesos.present.get("marathon") == APACHE for mesos in mesos_facts)
+    has_apache_marathon = any(mesos.preinstalled_runtimes.get("marathon") == APACHE for mesos in mesos_facts)
     return MarathonKind.APACHE if has_apache_marathon else MarathonKind.BUNDLED
 
 

@@ -110,7 +110,7 @@ def _check_preinstalled_programs(cluster: Cluster, facts: Mapping[str, Facts]) -
         missing = [
             name
             for name, mesos in hosts.items()
-            if service in mesos.foreign_services and not mesos.present.get(service)
+            if service in mesos.foreign_services and not mesos.preinstalled_runtimes.get(service)
         ]
         if not missing:
             continue

@@ -45,7 +45,7 @@ def _choose_package(cluster: Cluster, host: Host, facts: Facts) -> str:
     if cluster.java.package != "auto" or not facts.java.path or find_java_home(cluster, host, facts):
         return package
     # A package that is there stays among the resources, so that `reset` and `upgrade` know it.
-    return package if package in facts.mesos.packages or package in facts.installed_packages else "none"
+    return package if package in facts.mesos.own_packages or package in facts.installed_packages else "none"
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

@@ -190,7 +190,7 @@ def test_a_host_that_has_left_is_cleaned_up_only_while_it_has_our_services(insta
     playbook().task("m1", ["identity"])
     INVENTORY.write_text(INVENTORY.read_text().replace("a1: {address: 10.0.0.4", "a2: {address: 10.0.0.5"))
     playbook().task("m1", ["identity"])
-    hosts["a1"].facts = replace(make_typical_facts("debian"), mesos=MesosFacts(installed=frozenset(installed)))
+    hosts["a1"].facts = replace(make_typical_facts("debian"), mesos=MesosFacts(installed_services=frozenset(installed)))
 
     assert list(playbook().gate.get_admission().former) == former
     assert not playbook(limit=["m1"]).gate.get_admission().former

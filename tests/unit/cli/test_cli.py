@@ -295,7 +295,7 @@ class TestReset:
 
     def test_services_of_former_roles_end(self, inventory: Path) -> None:
         services = frozenset({"zookeeper", "mesos-master", "mesos-agent"})
-        found = self.resources(inventory, reset.FORMER_SERVICES, installed=services)
+        found = self.resources(inventory, reset.FORMER_SERVICES, installed_services=services)
         assert list(found) == ["service zookeeper", "service mesos-master"]
 
     def test_what_a_service_stage_undoes_is_not_listed_again(self, inventory: Path) -> None:
@@ -311,7 +311,7 @@ class TestReset:
     def test_files_of_former_roles_and_settings_are_removed(self, inventory: Path) -> None:
         packages = ("libzookeeper-java", "docker.io")
         found = self.resources(
-            inventory, reset.LEFTOVERS, packages=packages, prefixes=("/usr",), homes=("/opt/marathon",)
+            inventory, reset.LEFTOVERS, own_packages=packages, prefixes=("/usr",), marathon_homes=("/opt/marathon",)
         )
         assert {
             "packages libzookeeper-java",

@@ -66,7 +66,7 @@ def installed(facts, *known_as, servers=(), agent=None, **of_mesos):
     mark = ClusterRecord(name="shop", servers=tuple(servers), addresses=known_as)
     flags = {"work_dir": "/var/lib/mesos/agent", "port": "5051", "containerizers": "docker,mesos", **(agent or {})}
     program = ServiceConfiguration(runtime="bundled", started=True, flags=flags) if agent else None
-    mesos = MesosFacts(agent=program, installed=frozenset({"mesos-agent"} if agent else ()), **of_mesos)
+    mesos = MesosFacts(agent=program, installed_services=frozenset({"mesos-agent"} if agent else ()), **of_mesos)
     return replace(facts, identity=IdentityFacts(record=mark), mesos=mesos, enabled=frozenset({"zookeeper"}))
 
 

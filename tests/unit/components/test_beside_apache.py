@@ -18,7 +18,7 @@ from mesosctl.tasks.mesos.python import runs_bundled
 
 DEBIAN = make_typical_facts("debian")
 ASKED = "ingress: [a]\nmarathon: {secrets: true}\n"
-OWN_MARATHON = replace(DEBIAN, mesos=replace(DEBIAN.mesos, present={"marathon": "apache"}))
+OWN_MARATHON = replace(DEBIAN, mesos=replace(DEBIAN.mesos, preinstalled_runtimes={"marathon": "apache"}))
 
 
 def cluster_with(lines):

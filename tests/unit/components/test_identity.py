@@ -50,10 +50,10 @@ def set_up(cluster, before=None, *, with_record=True):
     for host in cluster.hosts:
         written = record.record_of(cluster, host, (before or {}).get(host.address, NEW)) if with_record else None
         if host.has(Role.MASTER):
-            mesos = MesosFacts(installed=frozenset({"mesos-master"}), masters=masters)
+            mesos = MesosFacts(installed_services=frozenset({"mesos-master"}), master_addresses=masters)
             machines[host.address] = replace(NEW, mesos=mesos, identity=IdentityFacts(record=written, agents=agents))
         else:
-            mesos = MesosFacts(installed=frozenset({"mesos-agent"}))
+            mesos = MesosFacts(installed_services=frozenset({"mesos-agent"}))
             machines[host.address] = replace(
                 NEW, mesos=mesos, identity=IdentityFacts(record=written, master_addresses=masters)
             )

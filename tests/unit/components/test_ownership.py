@@ -233,7 +233,7 @@ def test_reset_deletes_only_what_our_services_wrote(host: LocalHost, evidence: s
     installed = frozenset({"mesos-agent"} if evidence == "configuration" else ())
     if evidence == "record":
         host.apply([host.data()])
-    reset_data(host, replace(NEW, mesos=MesosFacts(agent=configured, installed=installed)))
+    reset_data(host, replace(NEW, mesos=MesosFacts(agent=configured, installed_services=installed)))
     kept = OF_OTHERS | OF_THE_AGENT if evidence == "none" else OF_OTHERS
     assert host.files("data") == {f"data/{path}" for path in kept}
 
@@ -292,7 +292,7 @@ def test_a_port_is_ours_by_the_unit_that_holds_it(holder: str, init: str, ids: l
     resources = [File(path=unit, content="", notify=("newcomer",)), Service(name="newcomer")]
     claimed = claims.collect_claims(resources, [ports.Port(9100, "the newcomer", ("new", "port"), "newcomer")])
     recorded = OwnershipFacts(paths=frozenset({unit}), busy_ports=frozenset({9100}))
-    facts = replace(NEW, init=init, ownership=recorded, mesos=MesosFacts(packages=("its-package",)))
+    facts = replace(NEW, init=init, ownership=recorded, mesos=MesosFacts(own_packages=("its-package",)))
 
     def execute(program: str, on_line: Callable[[str], None]) -> None:
         nonce = program.partition("main() {\nn=")[2].split()[0]

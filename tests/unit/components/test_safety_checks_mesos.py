@@ -74,7 +74,7 @@ def in_place(made: Cluster, name: str, *, runtime: str = "bundled", **changes: A
     its = made.host(name)
     servers = SERVERS if made.with_role(Role.ZOOKEEPER) else ()
     found: dict[str, Any] = {
-        "present": {"mesos-master": runtime, "mesos-agent": runtime} if runtime == "apache" else {}
+        "preinstalled_runtimes": {"mesos-master": runtime, "mesos-agent": runtime} if runtime == "apache" else {}
     }
     if its.has(Role.MASTER):
         path = made.mesos.zk_path if servers else ""
@@ -134,13 +134,18 @@ def test_quorum_of_apache_mesos(have: dict[int, int], want: int, quorum: int, re
     hosts = [host(f"m{n}", Role.MASTER if n <= want else Role.AGENT) for n in range(1, 6)]
     facts = {its.name: NEW for its in hosts} | {
         f"m{n}": in_place(
-            cluster(host(f"m{n}", Role.MASTER), mesos=Mesos(quorum=number)), f"m{n}", runtime="apache", data={LOG}
+            cluster(host(f"m{n}", Role.MASTER), mesos=Mesos(quorum=number)),
+            f"m{n}",
+            runtime="apache",
+            registry_paths={LOG},
         )
         for n, number in have.items()
     }
     made = cluster(*hosts, mesos=Mesos(quorum=quorum), distribution="preinstalled")
     assert ids(made, facts) == refused
-    never_led = {name: replace(its, mesos=replace(its.mesos, data=frozenset())) for name, its in facts.items()}
+    never_led = {
+        name: replace(its, mesos=replace(its.mesos, registry_paths=frozenset())) for name, its in facts.items()
+    }
     assert ids(made, never_led) == [], "there is no log yet"
 
 
@@ -176,7 +181,7 @@ def test_following_the_steps_leads_there_through_valid_inventories(before: int, 
 def _refusal(have: int, quorum: int, want: int, wanted: int = 0) -> Problem | None:
     hosts = [host(f"m{n}", Role.MASTER if n <= want else Role.AGENT) for n in range(1, max(have, want) + 1)]
     old = cluster(*masters(have), mesos=Mesos(quorum=quorum))
-    facts = {its.name: in_place(old, its.name, runtime="apache", data={LOG}) for its in masters(have)}
+    facts = {its.name: in_place(old, its.name, runtime="apache", registry_paths={LOG}) for its in masters(have)}
     facts |= {its.name: NEW for its in hosts if its.name not in facts}
     made = cluster(*hosts, mesos=Mesos(quorum=wanted or want // 2 + 1), distribution="preinstalled")
     return next(iter(safety_checks.find_refusals(made, facts)), None)
@@ -193,7 +198,10 @@ def _is_valid(folder: Path, count: int, quorum: int) -> bool:
 def test_a_master_that_left_the_inventory_still_votes() -> None:
     old = cluster(*masters(3), mesos=Mesos(quorum=2))
     addresses = tuple(its.address for its in masters(3))
-    facts = {n: in_place(old, n, runtime="apache", data={LOG}, masters=addresses) for n in ("m1", "m2", "m3")}
+    facts = {
+        n: in_place(old, n, runtime="apache", registry_paths={LOG}, master_addresses=addresses)
+        for n in ("m1", "m2", "m3")
+    }
     made = replace(old, distribution="preinstalled")
     assert ids(made, facts) == []
     less = replace(made, hosts=made.hosts[:-1])
@@ -226,7 +234,7 @@ def test_the_registry_stays_where_it_is(
 ) -> None:
     distribution = "bundled" if runtime == "bundled" else "preinstalled"
     old, new = (cluster(*masters(1), ensemble=there, distribution=distribution) for there in ensemble)
-    facts = {"m1": in_place(old, "m1", runtime=runtime, data=data)}
+    facts = {"m1": in_place(old, "m1", runtime=runtime, registry_paths=data)}
     made = replace(new, mesos=Mesos(**mesos))
     assert ids(made, facts) == (["mesos-registry"] if refused else [])
     assert all(refusal.may_be_accepted for refusal in safety_checks.find_refusals(made, facts))
@@ -392,7 +400,7 @@ def test_a_running_server_is_not_replaced_by_a_service_without_a_program() -> No
     made = cluster(host("h1", Role.MASTER, Role.AGENT, Role.MARATHON), distribution="preinstalled")
     strangers = {"mesos-master": "7 -", "mesos-agent": "8 mesos-slave.service", "marathon": "9 -"}
     programs = {"mesos-master": "apache", "mesos-agent": "apache"}
-    found = safety_checks.find_refusals(made, {"h1": has(foreign_services=strangers, present=programs)})
+    found = safety_checks.find_refusals(made, {"h1": has(foreign_services=strangers, preinstalled_runtimes=programs)})
     assert [(refusal.id, refusal.may_be_accepted) for refusal in found] == [("mesos-program", False)]
     assert "/usr/local/marathon/bin/start" in found[-1].text
 
@@ -570,7 +578,7 @@ def test_an_upgrade_adds_nothing_that_its_rollback_would_take_away(resources, at
 
 def test_the_advice_to_move_the_log_quotes_its_folders() -> None:
     old = cluster(*masters(1), distribution="preinstalled")
-    facts = {"m1": in_place(old, "m1", runtime="apache", data={LOG})}
+    facts = {"m1": in_place(old, "m1", runtime="apache", registry_paths={LOG})}
     moved = replace(old, mesos=Mesos(master=MesosMaster(work_dir="/srv/bob's data/master")))
     [refusal] = safety_checks.find_refusals(moved, facts)
     script = shlex.split(re.search(r"`(mesosctl exec .*?)`", refusal.fix)[1])[-1]

@@ -281,7 +281,7 @@ class TestMarathonBesideApacheMesos:
     BUNDLE = Bundle(Path("ours.tar.gz"), "c" * 64, "1.0")
 
     def resources(self, distribution: str | MesosTarball, present: str = "") -> list[Resource]:
-        facts = replace(DEBIAN, mesos=replace(DEBIAN.mesos, present={"marathon": present}))
+        facts = replace(DEBIAN, mesos=replace(DEBIAN.mesos, preinstalled_runtimes={"marathon": present}))
         platform = platform_of(self.HOST, facts)
         assert platform
         cluster = replace(CLUSTER, hosts=(self.HOST,), distribution=distribution, bundles={platform: self.BUNDLE})

@@ -280,7 +280,7 @@ class TestRefusals:
         grown = cluster(tmp_path, mesos=Mesos(quorum=2), distribution="preinstalled")
         log = "/var/lib/mesos/replicated_log"
         master = ServiceConfiguration(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
-        its = MesosFacts(master=master, data=frozenset({log}))
+        its = MesosFacts(master=master, registry_paths=frozenset({log}))
         return grown, {"m1": dataclasses.replace(make_typical_facts("debian"), mesos=its)}
 
     def test_a_refusal_names_the_safe_way_and_the_override(self, tmp_path: Path) -> None:

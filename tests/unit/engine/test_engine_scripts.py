@@ -53,7 +53,7 @@ def test_installed_services_are_found_in_the_notes_on_a_host() -> None:
     ):
         answer.add_line(f"x {line}")
     host = mesos.read(answer)
-    assert (host.installed, host.packages) == ({"zookeeper", "marathon"}, ("curl",))
+    assert (host.installed_services, host.own_packages) == ({"zookeeper", "marathon"}, ("curl",))
 
 
 @pytest.mark.parametrize(

@@ -135,7 +135,7 @@ def test_keys_and_timers_of_the_inventory_win_over_the_defaults() -> None:
 )
 def test_the_default_features_are_only_for_the_bundled_marathon(present: str, own: str, has_features: bool) -> None:
     cluster = cluster_of(f"{PLAIN}distribution: preinstalled\n{own}\n")
-    facts = replace(make_typical_facts("debian"), mesos=MesosFacts(present={"marathon": present}))
+    facts = replace(make_typical_facts("debian"), mesos=MesosFacts(preinstalled_runtimes={"marathon": present}))
 
     start_script = marathon.resources(cluster, cluster.hosts[0], facts)[0]
     assert ("--enable_features" in start_script.content) is has_features

@@ -92,7 +92,7 @@ REGISTRY = {trees.REGISTRY: Znode(b"1")}
 )
 def test_restore_needs_the_same_kind_of_marathon(monkeypatch, distribution, own_marathon, backup, refusal):
     monkeypatch.setattr(trees, "list_app_versions", lambda data: {"/web": ""})
-    facts = {"h1": SimpleNamespace(mesos=MesosFacts(present={"marathon": own_marathon}))}
+    facts = {"h1": SimpleNamespace(mesos=MesosFacts(preinstalled_runtimes={"marathon": own_marathon}))}
     if refusal:
         with pytest.raises(RefusedError, match=refusal):
             check_marathon_kind(cluster_with(distribution), facts, backup)

@@ -104,7 +104,7 @@ def test_a_refusal_says_why_accepting_did_not_help(id, reason, mesosctl, workloa
 
 def test_a_run_on_some_members_is_judged_with_the_data_of_the_others(mesosctl, workload):
     master = ServiceConfiguration(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
-    give(workload, "m1", mesos=MesosFacts(master=master, data=frozenset({"/var/lib/mesos/replicated_log"})))
+    give(workload, "m1", mesos=MesosFacts(master=master, registry_paths=frozenset({"/var/lib/mesos/replicated_log"})))
     assert "one master would become 3" in mesosctl("bootstrap -y --limit m2", 4).err
     assert sorted(workload.hosts.gathered) == ["m1", "m2", "m3"]
 

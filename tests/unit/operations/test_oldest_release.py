@@ -38,7 +38,7 @@ __all__ = ["hosts", "master", "mesosctl"]  # fixtures
 MASTER = replace(
     make_typical_facts("debian"),
     enabled=frozenset({"mesos-master"}),
-    mesos=MesosFacts(installed=frozenset({"mesos-master"})),
+    mesos=MesosFacts(installed_services=frozenset({"mesos-master"})),
 )
 
 

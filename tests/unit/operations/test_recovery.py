@@ -85,8 +85,8 @@ def agent(owners=None, volumes=(VOLUME,), retention=""):
     flags = {**agent_flags(cluster(), cluster().host("a1")), "volume_retention": retention}
     mesos = MesosFacts(
         agent=ServiceConfiguration(runtime="bundled", started=True, flags=flags),
-        owners=owners,
-        frameworks=dict.fromkeys(owners.values(), "marathon"),
+        framework_id_by_task=owners,
+        framework_names=dict.fromkeys(owners.values(), "marathon"),
         volume_paths=tuple(f"/w/volumes/roles/marathon/{id}" for id in volumes),
     )
     return replace(make_typical_facts("debian"), mesos=mesos, running=frozenset({"mesos-agent"}))

@@ -124,6 +124,9 @@ def test_status_does_not_pass_off_the_bundled_runtimes_version_as_one_of_apache_
 )
 def test_an_upgrade_says_if_scheduled_backups_may_fail(monkeypatch, version, volumes, is_required, hosts) -> None:
     monkeypatch.setattr(forward, "find_runtime_version", lambda *_: version)
-    context = Mock(facts={"a1": Mock(**{"mesos.volumes": volumes})}, **{"cluster.backups.require_volumes": is_required})
+    context = Mock(
+        facts={"a1": Mock(**{"mesos.volume_paths": ("/volume",) * volumes})},
+        **{"cluster.backups.require_volumes": is_required},
+    )
     context.facts["outside the limit"], context.limit.hosts = context.facts["a1"], [host("a1"), host("silent")]
     assert list(forward._note_stricter_backups(context).values()) == hosts

@@ -62,7 +62,9 @@ def load_with_tls(issued, ca=CA.root, **keys):
 
 
 def make_facts(flags=None, present=None, **tls):
-    installed = MesosFacts(marathon=ServiceConfiguration(started=True, flags=flags or {}), present=present or {})
+    installed = MesosFacts(
+        marathon=ServiceConfiguration(started=True, flags=flags or {}), preinstalled_runtimes=present or {}
+    )
     return replace(make_typical_facts("debian"), mesos=installed, tls=TlsFacts(**tls))
 
 
