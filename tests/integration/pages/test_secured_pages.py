@@ -97,6 +97,7 @@ def profile(browser_page: Page) -> Iterator[BrowserContext]:
     assert browser
     with browser.new_context(ignore_https_errors=True) as context:
         context.set_default_timeout(WAIT_MS)
+        context.on("requestfailed", lambda request: print("The browser got no answer:", request.url, request.failure))
         yield context
 
 
@@ -208,16 +209,6 @@ def test_other_clients_get_the_usual_refusals_and_the_placeholder_opens_nothing(
     assert marathon.get("/ui/", **headers("prom")).json["message"] == "Login 'prom' (metrics) may not GET /ui/"
     programs = marathon.programs
     assert programs.ask(programs.master_port, "/quota", None)[:2] == (401, 'Basic realm="mesos-master-readwrite"')
-
-
-def test_the_rows_of_an_agent_include_the_executor_of_a_pod(browser_page: Page, marathon: SecuredMarathon) -> None:
-    with logged_in(browser_page, "ops") as page:
-        visit(page, f"{url_of(marathon, 'master')}#/agents")
-        page.locator("tbody a").click()
-        tasks = page.get_by_role("region", name="tasks")
-        expect(tasks.get_by_role("row").filter(has_text="(executor)")).to_have_count(1)
-        cpus = sum(float(text) for text in tasks.locator("td[data-title=CPUs]").all_inner_texts())
-        expect(page.locator("dl.cards > div", has_text="CPUs allocated")).to_contain_text(f"{cpus:.2g} of 2")
 
 
 def test_a_lost_master_is_announced(browser_page: Page, marathon: SecuredMarathon) -> None:

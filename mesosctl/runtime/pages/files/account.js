@@ -62,10 +62,8 @@ async function logOut() {
 /** Shows a login in the header, with the button to log out. */
 export function showLogin({ name, kind, groups }) {
   const rights = kind === "deploy" ? `deploys to ${groups.join(", ")}` : kind === "read" ? "read-only" : kind;
-  const place = document.querySelector("#login");
-  place.replaceChildren(element("strong", {}, name), " ", element("small", {}, rights));
-  if (place.hidden) place.after(Object.assign(button("Log out", logOut), { id: "logout" }));
-  place.hidden = false;
+  const user = element("span", { id: "login" }, element("strong", {}, name), " ", element("small", {}, rights));
+  document.querySelector("#account, #login").replaceWith(element("div", { id: "account" }, user, button("Log out", logOut)));
 }
 
 /** Says why the page is refused: to a `login` without the rights, or to someone who is not logged in (null). */
