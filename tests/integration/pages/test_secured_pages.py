@@ -174,7 +174,9 @@ def test_a_logout_closes_the_event_stream_and_admits_a_failure(
     profile: BrowserContext, marathon: SecuredMarathon
 ) -> None:
     page = profile.new_page()
-    page.add_init_script("EventSource = class extends EventSource { constructor(url) { window.stream = super(url) } }")
+    page.add_init_script(
+        "streams = []; EventSource = class extends EventSource { constructor(url) { streams.push(super(url)) } }"
+    )
     PasswordPrompt(page, account("ops"))
     page.goto(marathon.url)
     expect(page.locator("#link")).to_have_text("Live")
@@ -184,7 +186,9 @@ def test_a_logout_closes_the_event_stream_and_admits_a_failure(
     profile.set_offline(False)
     button(page, "Log out").click()
     expect(page.get_by_role("heading", name="You have logged out")).to_be_visible()
-    assert page.evaluate("stream.readyState === EventSource.CLOSED")
+    # Returning to a tab usually makes it reconnect.
+    page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    assert page.evaluate("streams.map((each) => each.readyState === EventSource.CLOSED)") == [True]
 
 
 @pytest.mark.parametrize("server", ["master", "agent"])

@@ -250,8 +250,8 @@ export class App {
     this.seconds = 3;
     /** What the window's title ends with, to tell clusters apart. */
     this.site = "";
-    /** Whether the last load failed because the server could not be asked. */
-    this.lost = false;
+    /** The error of the last load, or null. */
+    this.failure = null;
     /** Resolves once a click is complete. It would be lost if its element were replaced between press and release. */
     this.clicked = Promise.resolve();
     this.endClick = () => {};
@@ -272,6 +272,11 @@ export class App {
   beginClick() {
     this.clicked = new Promise((resolve) => { this.endClick = resolve; });
     setTimeout(this.endClick, PRESS_MS);
+  }
+
+  /** Whether the server cannot be asked: the last load did not reach it, or the user has logged out. */
+  get lost() {
+    return closed || this.failure instanceof Lost;
   }
 
   /** The part of the address after `?`. */
@@ -338,7 +343,7 @@ export class App {
       const data = await this.load();
       await this.clicked;
       if (load !== this.loads) return;
-      this.lost = false;
+      this.failure = null;
       this.complain("");
       const text = JSON.stringify(data);
       if (text === this.seen) {
@@ -350,7 +355,7 @@ export class App {
       }
     } catch (error) {
       if (load !== this.loads) return;
-      this.lost = error instanceof Lost;
+      this.failure = error;
       this.report(error);
       if (this.seen === undefined) this.main.replaceChildren();
     }
