@@ -153,6 +153,15 @@ def test_an_inventory_with_many_aliases_and_comments_is_read(tmp_path: Path) -> 
     assert read_bytes(text.encode(), tmp_path / "i.yaml").cluster
 
 
+@pytest.mark.parametrize(("shared_files", "errors"), [(40, []), (41, ["more than 40 files extend each other"])])
+def test_a_chain_of_shared_files_has_a_limit(tmp_path: Path, shared_files: int, errors: list[str]) -> None:
+    for number in range(1, shared_files):
+        (tmp_path / f"{number}.yaml").write_text(f"extends: {number + 1}.yaml")
+    (tmp_path / f"{shared_files}.yaml").touch()
+    loaded = read_bytes(f"{HEAD}extends: 1.yaml".encode(), tmp_path / "i.yaml")
+    assert [error.message for error in loaded.errors] == errors
+
+
 def test_a_long_variable_may_be_used_often(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").write_text("id: a\nargs:\n" + "- ${var.V}\n" * 100)
     (definition,) = files.read(str(tmp_path / "a.yaml"), {"V": "x" * 100_000})
