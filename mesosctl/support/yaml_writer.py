@@ -7,7 +7,7 @@ directly, and works out the event of a repeated text only once.
 import functools
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable
 from typing import Any
 
 import yaml
@@ -22,8 +22,8 @@ def format_yaml(document: object, *, width: int = 100, sort_keys: bool = False, 
     """Return a document as YAML. With `is_compact`, a list or mapping of plain values is written in brackets."""
     # A round trip through JSON turns tuples into lists and enum members into strings, as in the JSON output.
     plain = json.loads(json.dumps(document, sort_keys=sort_keys))
-    events = [yaml.StreamStartEvent(), yaml.DocumentStartEvent()]
-    events += _generate_events(plain, is_compact)
+    events: list[yaml.Event] = [yaml.StreamStartEvent(), yaml.DocumentStartEvent()]
+    _add_events(events, plain, is_compact)
     events += [yaml.DocumentEndEvent(), yaml.StreamEndEvent()]
 
     try:
@@ -34,29 +34,26 @@ def format_yaml(document: object, *, width: int = 100, sort_keys: bool = False, 
     return text
 
 
-def _generate_events(value: Any, is_compact: bool) -> Iterator[yaml.Event]:
-    if not isinstance(value, dict | list):
-        yield _make_scalar_event(value)
-        return
-
-    is_mapping = isinstance(value, dict)
-    items = [part for pair in value.items() for part in pair] if isinstance(value, dict) else value
-    is_flat = {dict, list}.isdisjoint(map(type, items))
-
-    start = yaml.MappingStartEvent if is_mapping else yaml.SequenceStartEvent
-    yield start(anchor=None, tag=None, implicit=True, flow_style=is_compact and is_flat)
-    if is_flat:
-        yield from map(_make_scalar_event, items)
-    else:
-        for item in items:
-            yield from _generate_events(item, is_compact)
-    yield yaml.MappingEndEvent() if is_mapping else yaml.SequenceEndEvent()
-
-
-def _make_scalar_event(value: str | float | None) -> yaml.ScalarEvent:
+def _add_events(events: list[yaml.Event], value: Any, is_compact: bool) -> None:
     if isinstance(value, str):
-        return _make_text_event(value)
-    return yaml.ScalarEvent(None, None, (True, False), _REPRESENTER.represent_data(value).value)
+        events.append(_make_text_event(value))
+    elif isinstance(value, dict):
+        events.append(yaml.MappingStartEvent(None, None, True, flow_style=is_compact and _are_plain(value.values())))
+        for key, item in value.items():
+            events.append(_make_text_event(key))
+            _add_events(events, item, is_compact)
+        events.append(yaml.MappingEndEvent())
+    elif isinstance(value, list):
+        events.append(yaml.SequenceStartEvent(None, None, True, flow_style=is_compact and _are_plain(value)))
+        for item in value:
+            _add_events(events, item, is_compact)
+        events.append(yaml.SequenceEndEvent())
+    else:
+        events.append(yaml.ScalarEvent(None, None, (True, False), _REPRESENTER.represent_data(value).value))
+
+
+def _are_plain(values: Iterable[object]) -> bool:
+    return {dict, list}.isdisjoint(map(type, values))
 
 
 @functools.lru_cache(maxsize=1024)

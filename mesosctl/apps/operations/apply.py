@@ -13,8 +13,6 @@ from mesosctl.apps.definitions.files import Definition, read_all, with_own_id
 from mesosctl.apps.definitions.jobs import split_jobs
 from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.diff import list_differences
-from mesosctl.apps.inspection.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
 from mesosctl.apps.operations.admission import require_versions
 from mesosctl.apps.operations.base import MarathonOperation
 from mesosctl.apps.operations.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -31,6 +29,8 @@ from mesosctl.clients.probe_app import is_probe_app
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import make_absolute
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.apps.inspection.diff import list_differences
+lazy from mesosctl.apps.inspection.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
 lazy from mesosctl.apps.operations.bulk_removal import try_to_destroy_together
 
 

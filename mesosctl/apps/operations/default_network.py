@@ -7,10 +7,10 @@ mesosctl adds the network before it sends the definition.
 from collections.abc import Collection
 from typing import NamedTuple
 
-from mesosctl.apps.inspection.diff import list_differences
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.shared.marathon_model.answers.verdict import Code
+lazy from mesosctl.apps.inspection.diff import list_differences
 
 
 class NetworkChoice(NamedTuple):

@@ -9,9 +9,9 @@ from contextlib import suppress
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.operations.jobs import JobRemoval
 from mesosctl.clients.errors import Forbidden, NotFound
-from mesosctl.shared.marathon_model import is_below
 from mesosctl.support.frozen import frozen
 lazy from mesosctl.clients.jobs import JobClient, NoJobsError
+lazy from mesosctl.shared.marathon_model import is_below
 lazy from mesosctl.shared.marathon_model.job import ONE_OFF, job_path
 
 

@@ -21,9 +21,9 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.shared.marathon_model import make_absolute, parent
 from mesosctl.shared.marathon_model.answers.verdict import Change, GainedAndLost, Verdict
 from mesosctl.support.frozen import frozen
+lazy from mesosctl.shared.marathon_model import make_absolute, parent
 
 _KINDS_WITH_ARTICLE = {"app": "an app", "pod": "a pod", "group": "a group"}
 

@@ -17,7 +17,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.kept_volumes import list_volume_names
 from mesosctl.apps.inspection.waiting import WaitGoal, watch_deployments
 from mesosctl.apps.operations.plans import ChangeKind, SpecChange
 from mesosctl.clients import specs
@@ -25,12 +24,13 @@ from mesosctl.clients.errors import Forbidden
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.trash import StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError
-from mesosctl.model import Role
 from mesosctl.shared.durations import format_duration
 from mesosctl.shared.marathon_model.answers.verdict import Finding
 from mesosctl.transport.http import server_time
+lazy from mesosctl.apps.inspection.kept_volumes import list_volume_names
 lazy from mesosctl.clients.placement import allowed_hostnames
 lazy from mesosctl.clients.residents import Residents, ResidentTimeout
+lazy from mesosctl.model import Role
 lazy from mesosctl.tasks.common import agent_hostname
 
 WAITING_DATA = "waiting-data"
