@@ -20,8 +20,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from mesosctl.ansible import portable
 from mesosctl.ansible.logins import Login
 from mesosctl.errors import InventoryError
@@ -35,6 +33,7 @@ from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import PLAIN_TEXT_WARNING
 from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.text import list_some, plural, printable_line
+from mesosctl.support.yaml_writer import format_yaml
 from mesosctl.tasks.components import COMPONENTS
 
 # The names of the Ansible variables that declare a cluster.
@@ -243,7 +242,7 @@ def build_document(
 
 
 def _dump_yaml(document: dict[str, Any]) -> str:
-    return yaml.safe_dump(document, allow_unicode=True, sort_keys=False, default_flow_style=False, width=1_000_000)
+    return format_yaml(document, width=1_000_000, is_compact=False)
 
 
 def _load_document(
