@@ -162,7 +162,7 @@ bench: system $(VENV)/.ready bench-runtime  ## Speed beside ansible-core, pyinfr
 	$(VENV)/peers/bin/pip install --quiet 'ansible-core>=2.22' 'pyinfra>=3.0'
 	$(BIN)/python -m tests.bench.cluster --json bench-cluster.json
 	$(BIN)/python -m tests.bench --peers $(VENV)/peers/bin --json bench.json
-	$(BIN)/python -m tests.bench.growth
+	$(BIN)/python -m tests.bench.commands --json bench-commands.json
 	$(BIN)/python -m tests.bench.volume_export
 	$(BIN)/python -m tests.bench.backup_pause
 
@@ -178,12 +178,9 @@ bench-runtime: system $(VENV)/.ready $(filter-out none,$(NOMAD))  ## Speed of th
 	$(BIN)/python -m tests.bench.lost_host --nomad $(NOMAD) --json bench-lost-host.json
 	$(BIN)/python -m tests.bench.tasks --json bench-tasks.json
 	$(BIN)/python -m tests.bench.app --json bench-app.json
-	$(BIN)/python -m tests.bench.listening
-	$(BIN)/python -m tests.bench.allocator 10000 5
 	$(BIN)/python -m tests.bench.state
 	$(BIN)/python -m tests.bench.master --json bench-master.json
 	$(BIN)/python -m tests.bench.marathon --json bench-marathon.json
-	$(BIN)/python -m tests.bench.pruning
 	$(BIN)/python -m tests.bench.health --json bench-health.json
 	$(BIN)/python -m tests.bench.controllers
 	$(BIN)/python -m tests.bench.limits

@@ -1,4 +1,4 @@
-"""The bench: every tool with the same payload on the same targets, in turn, first and second run; start-up; the crowd.
+"""The bench: every tool with the same payload on the same targets, in turn, first and second run; the crowd.
 
 Prints tables and writes all samples as JSON. It judges nothing: machines differ, ratios are for reading.
 """
@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 
-from tests.bench import fake_ssh_hosts, payload, report, startup
+from tests.bench import fake_ssh_hosts, payload, report
 from tests.bench.compared_tools import CONTENDERS, Contender
 from tests.bench.measure import measure
 from tests.bench.targets import Target, Targets, is_possible
@@ -39,9 +39,6 @@ def main() -> int:
         for count in options.hosts:
             _compare(Path(folder, str(count)), count, options, results)
             print(report.comparison(results, count), flush=True)
-        if not options.no_startup:
-            results.startup = startup.samples(Path(folder, "startup"))
-            print(report.startup(results), flush=True)
         if options.crowd:
             results.crowd = asdict(
                 fake_ssh_hosts.sample(Path(folder, "crowd"), options.crowd, latency=0.05, timeout=LIMIT)
@@ -62,7 +59,6 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--tools", type=lambda text: text.split(","), default=list(CONTENDERS))
     parser.add_argument("--peers", type=Path, default=Path(sys.executable).parent, help="folder of the peers' programs")
     parser.add_argument("--crowd", type=int, default=1000, help="hosts with 50 ms of latency; 0: leave it out")
-    parser.add_argument("--no-startup", action="store_true")
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     return parser.parse_args()
 

@@ -7,6 +7,7 @@ its own namespaces for processes and mounts, so nothing outlives it. The systems
 import argparse
 import json
 import os
+import resource
 import shutil
 import statistics
 import subprocess
@@ -53,7 +54,9 @@ def measure(system: Orchestrator, many: int, upgraded: int, pause: float) -> dic
     figures["one instance, after a pause, ms"] = 1000 * statistics.median(after_pause)
 
     listing = partial(subprocess.run, system.listing, env=system.environment, capture_output=True, check=True)
+    before = children_cpu_seconds()
     figures["listing on the command line, ms"] = 1000 * statistics.median(seconds(listing) for _ in range(LISTINGS))
+    figures["listing on the command line, CPU ms"] = 1000 * (children_cpu_seconds() - before) / LISTINGS
 
     deploy("upgraded", upgraded)
     until(lambda: system.is_upgraded("upgraded", upgraded))
@@ -74,6 +77,12 @@ def seconds(action: Callable[[], object]) -> float:
     start = time.monotonic()
     action()
     return time.monotonic() - start
+
+
+def children_cpu_seconds() -> float:
+    """The CPU time of the children that have exited."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 def of_processes(name: str) -> Iterator[bytes]:

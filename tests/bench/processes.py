@@ -1,6 +1,7 @@
 """What a process that runs has used so far."""
 
 import os
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,6 +17,11 @@ def cpu_seconds(pid: int) -> float:
 def run_seconds(pid: int) -> float:
     """The same for processes that use little: of the threads that live, where `cpu_seconds` counts whole ticks."""
     return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
+
+
+def read_cpu_clock(pid: int) -> float:
+    """The same, including the threads that have ended. Linux derives the id of a process's CPU clock from its pid."""
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def thread_seconds(pid: int) -> float:

@@ -33,8 +33,6 @@ class Results:
     date: str
     rounds: dict[int, dict[str, list[tuple[Measured, Measured]]]] = field(default_factory=dict)
     """By number of hosts and tool, in the order of the rounds: first and second run."""
-    startup: dict[str, list[float]] = field(default_factory=dict)
-    """CPU seconds by command."""
     crowd: dict[str, Any] = field(default_factory=dict)
 
     def add(self, hosts: int, tool: str, first: Measured, second: Measured) -> None:
@@ -66,12 +64,6 @@ def comparison(results: Results, hosts: int) -> str:
     return "\n".join(lines)
 
 
-def startup(results: Results) -> str:
-    return "\nstart-up, CPU\n" + "\n".join(
-        f"{command.ljust(32)}{1000 * median(values):6.0f} ms" for command, values in results.startup.items()
-    )
-
-
 def crowd(results: Results) -> str:
     found = results.crowd
     return (
@@ -100,8 +92,6 @@ def goals(results: Results) -> str:
             for loop in ("ssh", "ssh default"):
                 ratio = results.ratio(hosts, REFERENCE, loop, column)
                 at_most(f"{hosts} hosts: mesosctl / {loop}, {column}", ratio, wall if "wall" in column else cpu)
-    for command, values in results.startup.items():
-        at_most(f"{command}, CPU ms", 1000 * median(values), 200)
     if results.crowd:
         at_most(f"{results.crowd['hosts']} hosts, wall s", results.crowd["wall"], 60)
         at_most(f"{results.crowd['hosts']} hosts, MB", results.crowd["memory"] / 1e6, 500)

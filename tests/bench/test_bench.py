@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from tests.bench import (
-    allocator,
     app,
     backup_pause,
     beside_nomad,
@@ -17,23 +16,20 @@ from tests.bench import (
     failover,
     fake_ssh_hosts,
     false_alarms,
-    growth,
     health,
     large_plan,
     limits,
-    listening,
     lost_host,
     marathon,
     master,
     payload,
-    pruning,
     report,
-    ssh_clients,
     state,
     tasks,
     volume_export,
 )
 from tests.bench.__main__ import one_round
+from tests.bench.commands import __main__ as commands
 from tests.bench.compared_tools import CONTENDERS
 from tests.bench.measure import measure
 from tests.bench.targets import Targets, is_possible
@@ -66,19 +62,6 @@ def test_all_hold_the_payload_and_the_second_run_changes_nothing(tmp_path: Path)
 def test_a_target_that_is_not_right_is_found(tmp_path: Path) -> None:
     with Targets(tmp_path, 1) as targets:
         assert len(payload.wrong(targets.list[0])) == len(payload.FILES) + 1
-
-
-@needs_root
-def test_both_ssh_clients_are_measured_beside_the_loop(capsys: pytest.CaptureFixture[str]) -> None:
-    ssh_clients.main(["--hosts", "2", "--rounds", "1"])
-    rows = [line.split(" | ") for line in capsys.readouterr().out.splitlines()[2:]]
-    assert [row[0] for row in rows] == [
-        "| ssh loop",
-        "| ssh loop, default key exchange",
-        "| mesosctl, default client",
-        "| mesosctl, openssh client",
-    ]
-    assert rows[0][2] == rows[1][2] == "1.00 / 1.00"
 
 
 def test_a_crowd(tmp_path: Path) -> None:
@@ -174,8 +157,12 @@ def test_others_are_answered_by_a_busy_server(
     assert found[f"{server.health}, loaded, longest, ms"] >= found[f"{server.health}, loaded, median, ms"] > 0
 
 
-def test_pruning_is_measured_beside_creating(tmp_path: Path) -> None:
-    assert min(pruning.measure(tmp_path, apps=3, instances=1)) > 0
+@needs_root
+def test_a_command_a_completion_and_a_route_at_both_sizes(capsys: pytest.CaptureFixture[str]) -> None:
+    assert commands.main(["--rounds", "1", "--only", "^--help$|^<Tab>$|^app logs log$|files/read"]) == 0
+    table, goals = capsys.readouterr().out.split("\n\n")
+    assert len(table.splitlines()[3:]) == 4
+    assert "<Tab> / --help" in goals
 
 
 def test_cost_at_a_limit(tmp_path: Path) -> None:
@@ -187,20 +174,6 @@ def test_size_and_time_of_a_masters_answers() -> None:
     found = asyncio.run(state.measure(3, 2))
     assert found["/state"]["identity MB"] >= 0
     assert found["GET_STATE, protobuf"]["longest step, ms"] >= 0
-
-
-def test_cycles_of_the_allocator() -> None:
-    assert allocator.measure(5, 2).keys() == {"add_agents", "give_all", "all_refused"}
-
-
-def test_growth_with_the_number_of_hosts(tmp_path: Path) -> None:
-    found = growth.sample(tmp_path, 4)
-    assert len(list((tmp_path / "loop-4").rglob("etc/*"))) == 4 * growth.FILES
-    assert growth.table(4, found).count("x)") == 2 * len(found)
-
-
-def test_programs_until_they_listen(tmp_path: Path) -> None:
-    assert listening.measure(tmp_path, rounds=1).keys() == {"mesos-master", "mesos-agent", "python -c pass"}
 
 
 @needs_root
