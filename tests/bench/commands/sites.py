@@ -117,9 +117,11 @@ def _run_cluster(folder: Path, checkout: Path) -> Iterator[tuple[loopback.Marath
                 "master": Server(programs.pid("master"), programs.master_port),
                 "agent": Server(programs.pid("agent"), programs.agent_port),
             }
+            agent = programs.state()["slaves"][0]
             variables = {
                 "MESOSCTL_MARATHON": f"http://{marathon.address}",
-                "AGENT": programs.state()["slaves"][0]["id"],
+                "AGENT": agent["id"],
+                "AGENT_HOST": agent["hostname"],
             }
             yield marathon, Site(variables, servers)
         finally:
