@@ -36,7 +36,7 @@ class FlagKind(msgspec.Struct, Generic[T], frozen=True):
 
 
 _SIZE_UNITS = {"TB": 2**40, "GB": 2**30, "MB": 2**20, "KB": 2**10, "B": 1}
-_QUANTITY = re.compile(r"([+-]?[0-9]*\.?[0-9]+)([a-zA-Z]+)")
+_QUANTITY = re.compile(r"([+-]?(?:[0-9]*\.)?[0-9]+)([a-zA-Z]+)")
 """Matches a quantity such as "32MB". Group 1 is the number, and group 2 is the unit."""
 
 

@@ -83,3 +83,8 @@ def _is_spread_evenly(agent_value: str, instance_counts: Counter[str | None], mi
     if not instance_counts[agent_value]:
         return True
     return len(group_sizes) >= min_groups and instance_counts[agent_value] == min(group_sizes)
+
+
+def format_constraint(words: Iterable[str | None], separator: str = ":") -> str:
+    """Return a constraint's field, operator and value for a message, in one line."""
+    return separator.join(word if word.isprintable() else repr(word) for word in words if word)

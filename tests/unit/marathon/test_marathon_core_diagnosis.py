@@ -207,6 +207,11 @@ def test_a_launch_that_fails_or_hangs_names_the_agent() -> None:
     [
         ({"constraints": [["rack", "LIKE", "c"]]}, "constraint", "the constraint rack:LIKE:c matches 0 of 2 agents"),
         (
+            {"constraints": [["rack", "LIKE", "c\nd"]]},
+            "constraint",
+            r"the constraint rack:LIKE:'c\nd' matches 0 of 2 agents",
+        ),
+        (
             {"constraints": [["rack", "IS", "a"], ["hostname", "IS", "a2"]]},
             "constraint",
             "no agent meets all constraints: rack:IS:a matches 1 of 2 agents, hostname:IS:a2 matches 1 of 2 agents",

@@ -17,7 +17,7 @@ from mesosctl.runtime.marathon.core.structs import Goal, TaskAgent
 from mesosctl.shared.marathon_model import App, Pod, RunSpec
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 from mesosctl.shared.marathon_model.app import Constraint
-from mesosctl.shared.marathon_model.constraints import allows
+from mesosctl.shared.marathon_model.constraints import allows, format_constraint
 from mesosctl.shared.marathon_model.single_instance import describe_second_copy
 
 _MAX_REPORTED_HOSTS = 5
@@ -75,7 +75,7 @@ def check_volume_hosts(marathon: Marathon, spec: RunSpec, constraint: Constraint
         return
 
     field = "/scheduling/placement/constraints" if isinstance(spec, Pod) else "/constraints"
-    rule = " ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value)))
+    rule = format_constraint((constraint.fieldName, constraint.operator, constraint.value), " ")
     names = ", ".join(hosts[:_MAX_REPORTED_HOSTS])
     message = f"{rule} is not met, because instances stay with their volumes on {names}"
     fix = "remove the constraint, or move the data as `mesosctl explain docs/volumes.md` describes"

@@ -22,7 +22,7 @@ from mesosctl.runtime.marathon.core.structs import TaskAgent
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.shared.marathon_model import RunSpec, allows
 from mesosctl.shared.marathon_model.answers.diagnosis import ConstraintMatch, Shortage
-from mesosctl.shared.marathon_model.constraints import is_undecided
+from mesosctl.shared.marathon_model.constraints import format_constraint, is_undecided
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 STOP_OLD_FIRST = "add an agent, or let old instances stop first: lower minimumHealthCapacity in upgradeStrategy"
@@ -191,9 +191,10 @@ def _describe_regex_timeout(app: RunSpec, declined: Sequence[DeclinedOffer]) -> 
     for constraint in app.constraints:
         field = constraint.fieldName
         if slow := next((agent for agent in agents if is_undecided(constraint, get_field_value(agent, field))), None):
+            words = format_constraint((field, constraint.operator, constraint.value))
             return (
-                f"the constraint {field}:{constraint.operator}:{constraint.value} takes too long to match on "
-                f"{slow.host}, which rules that agent out; simplify the regular expression"
+                f"the constraint {words} takes too long to match on {slow.host}, which rules that agent out; "
+                "simplify the regular expression"
             )
     return None
 
@@ -210,7 +211,7 @@ def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agent_count:
     if not unmet:
         return "the agents are in a different region from the master; a constraint on @region allows that"
     total = "1 agent" if agent_count == 1 else f"{agent_count} agents"
-    counts = ", ".join(f"{':'.join(match.constraint)} matches {match.agents} of {total}" for match in unmet)
+    counts = ", ".join(f"{format_constraint(match.constraint)} matches {match.agents} of {total}" for match in unmet)
     return f"no agent meets all constraints: {counts}" if len(unmet) > 1 else f"the constraint {counts}"
 
 
