@@ -49,7 +49,7 @@ firewall: unmanaged
 task_ports:
   private: null
 
-# Write the names of all hosts into /etc/hosts.
+# Write those names of the hosts that DNS lacks into /etc/hosts.
 hosts_file: false
 
 # The ZooKeeper ensemble: the hosts with the role zookeeper.
