@@ -49,7 +49,12 @@ for _file in /etc/systemd/system/*docker*.service.d/http-proxy.conf /etc/mesosct
 done
 # Under systemd, mesosctl writes only to the first of these.
 for _file in /etc/sysconfig/docker /etc/default/docker; do
-	[ ! -f $_file ] || tell docker_proxy "$_file $(sed -n '/^# BEGIN mesosctl proxy$/,/^# END mesosctl proxy$/p' $_file | base64 -w 0)"
+	if [ -f $_file ]; then
+		_text=
+		! grep -qx '# BEGIN mesosctl proxy' $_file ||
+			_text=$(sed -n '/^# BEGIN mesosctl proxy$/,/^# END mesosctl proxy$/p' $_file | base64 -w 0)
+		note docker_proxy "$_file $_text"
+	fi
 	[ ! -d /run/systemd/system ] || break
 done
 if [ -n "$has_proxy" ]; then

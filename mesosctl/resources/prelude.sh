@@ -61,11 +61,9 @@ cd /
 
 # --- Commands and accounts ---
 
-# command_ INDEX CHECK APPLY NOTIFY [PLAIN]: `exec` redirects, because bash would start another process for a nested
-# subshell. A PLAIN check prints nothing and cannot affect this shell, so it needs none.
+# command_ INDEX CHECK APPLY NOTIFY [PLAIN]
 command_() {
-	if [ -n "${5-}" ] && eval "$2" 2>/dev/null; then say "$1" ok; return; fi
-	if _out=$(exec 2>/dev/null; eval "$2"); then
+	if run_check "$2" "${5-}"; then
 		notes "$1" "$_out"
 		say "$1" ok
 		return
@@ -74,6 +72,13 @@ command_() {
 	notify "$1" "$4"
 	if is_dry_run; then notes "$1" "$_out"; say "$1" pending; return; fi
 	apply_command "$@"
+}
+
+# run_check CHECK PLAIN: sets _out to the check's output. `exec` redirects, because bash would start another process for
+# a nested subshell. A PLAIN check prints nothing and cannot affect this shell, so it needs none.
+run_check() {
+	_out=
+	if [ -n "$2" ]; then eval "$1" 2>/dev/null; else _out=$(exec 2>/dev/null; eval "$1"); fi
 }
 
 # uncommand INDEX CHECK REVERT NOTIFY: undoes the state if the host has it.

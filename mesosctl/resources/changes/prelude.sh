@@ -1,11 +1,14 @@
 # Runs commands, creates accounts, and writes the state folder. The checks are in ../prelude.sh.
 
-# apply_command INDEX CHECK APPLY: runs APPLY, after which CHECK must succeed.
+# apply_command INDEX CHECK APPLY NOTIFY [PLAIN]: runs APPLY, after which CHECK must succeed.
 apply_command() {
 	say "$1" begin
 	_out=$(exec 2>&1; eval "$3") || fail "$1" "failed with status $?" "$_out"
 	notes "$1" "$_out"
 	reread_manifest "$3"
+
+	# A plain check needs the subshell only if it fails, to capture its error message.
+	if [ -n "${5-}" ] && run_check "$2" 1; then say "$1" changed; return; fi
 	_out=$(exec 2>&1; eval "$2") || fail "$1" "was done, but its check still fails" "$_out"
 	notes "$1" "$_out"
 	say "$1" changed

@@ -12,27 +12,29 @@ from mesosctl.facts.extras import ALL_SKIPPABLE, Skippable, mark_not_gathered
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.transport.pool import open_transport
-from tests.bench import client
+from tests.bench import client, payload
 from tests.bench.budgets import Cost, counting
 from tests.bench.targets import Targets, inventory, is_possible
 
-BUDGET = Cost(processes=30, sessions=1, round_trips=2, sent=88_000)
-"""Of an agent that has nothing to change."""
+BUDGETS = {
+    2 * payload.RESOURCES: Cost(processes=67, sessions=1, round_trips=2, sent=88_000),
+    0: Cost(processes=28, sessions=1, round_trips=2, sent=88_000),
+}
+"""What the first and the second run cost an agent, by the number of changes on both hosts."""
 
 
 @pytest.mark.skipif(not is_possible(), reason="needs root and mount namespaces")
-def test_a_run_without_changes_stays_within_its_budget(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_first_and_the_second_run_stay_within_budget(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with Targets(tmp_path, 2) as targets:
         _, agent = hosts = targets.list
         file = write_inventory(targets)
-        assert client.main(str(file)) == 0
-        with counting({host.name: host.process.pid for host in hosts}) as costs:
-            assert client.main(str(file)) == 0
-    assert capsys.readouterr().out.endswith("changed 0 failed 0\n")
-    cost = costs[agent.name]
-    print(cost)
-    assert cost.programs["sha256sum"], "the host's processes were not seen"
-    assert cost.within(BUDGET), cost
+        for changes, budget in BUDGETS.items():
+            with counting({host.name: host.process.pid for host in hosts}) as costs:
+                assert client.main(str(file)) == 0
+            assert capsys.readouterr().out.endswith(f"changed {changes} failed 0\n")
+            cost = costs[agent.name]
+            assert cost.programs["sha256sum"], "the host's processes were not seen"
+            assert cost.within(budget), cost
 
 
 @pytest.mark.skipif(not is_possible(), reason="needs root and mount namespaces")

@@ -197,3 +197,26 @@ def test_an_agent_that_left_the_cgroup_of_its_unit_still_belongs_to_it(tmp_path,
 
     script = f"root={tmp_path}\n{systemctl}\n{functions}\nunit_of 7"
     assert subprocess.check_output(["sh", "-c", script], text=True).strip() == unit
+
+
+@pytest.mark.parametrize("shell", ["dash", "bash"])
+@pytest.mark.parametrize(
+    ("apply", "expected"),
+    [
+        ("echo on >{file}", ["n 0 begin ", "n 0 changed ", "n end"]),
+        (
+            ":",
+            [
+                "n 0 begin ",
+                "n 0 out grep: {file}: No such file or directory",
+                "n 0 failed was done, but its check still fails",
+            ],
+        ),
+    ],
+)
+def test_a_plain_check_is_repeated_after_the_change(shell, apply, expected, tmp_path):
+    file = tmp_path / "setting"
+    step = shlex.join(["command_", "0", f"grep -q on {file}", apply.format(file=file), "", "1"])
+    program = assemble_program([f"{step}\n"], nonce="n", write=True)
+    done = subprocess.run([shell, "-s"], input=program, capture_output=True, text=True, check=False)
+    assert done.stdout.splitlines() == [line.format(file=file) for line in expected]
