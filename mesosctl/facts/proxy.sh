@@ -53,7 +53,7 @@ for _file in /etc/sysconfig/docker /etc/default/docker; do
 		_text=
 		! grep -qx '# BEGIN mesosctl proxy' $_file ||
 			_text=$(sed -n '/^# BEGIN mesosctl proxy$/,/^# END mesosctl proxy$/p' $_file | base64 -w 0)
-		note docker_proxy "$_file $_text"
+		tell docker_proxy "$_file $_text"
 	fi
 	[ ! -d /run/systemd/system ] || break
 done
