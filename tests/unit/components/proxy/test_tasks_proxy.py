@@ -231,6 +231,19 @@ def test_docker_drop_in_is_read_by_systemd(tmp_path: Path) -> None:
     assert "docker.service" not in verify.stderr
 
 
+@pytest.mark.parametrize("block", ["", "# BEGIN mesosctl proxy\nexport http_proxy=http://p:1\n# END mesosctl proxy\n"])
+def test_only_mesosctls_lines_are_read_from_dockers_environment_file(block: str, tmp_path: Path) -> None:
+    (file := tmp_path / "etc/sysconfig/docker").parent.mkdir(parents=True)
+    file.write_text(f"# the site's\n{block}OPTIONS=--debug\n")
+
+    program = render_script("facts/proxy.sh", {"n": "-", "proxy_files": "", "has_proxy": ""})
+    printed = subprocess.check_output(["sh", "-c", TELL + program.replace(" /etc/", f" {tmp_path}/etc/")], text=True)
+    answer = PrintedValues("-")
+    for line in printed.splitlines():
+        answer.add_line(line)
+    assert proxy_facts.read(answer).docker == {str(file): block}
+
+
 def test_apt_goes_directly_to_the_sources_in_a_domain_or_network(tmp_path: Path) -> None:
     folder = tmp_path / "etc/apt"
     (folder / "sources.list.d").mkdir(parents=True)
