@@ -53,12 +53,6 @@ class Spent:
         return Spent(self.wall + other.wall, self.client_cpu + other.client_cpu, self.hosts_cpu + other.hosts_cpu)
 
 
-class CommandFailed(RuntimeError):
-    def __init__(self, message: str, spent: Spent) -> None:
-        super().__init__(message)
-        self.spent = spent
-
-
 @dataclass
 class Row:
     """One sample a round, and the floor of that round."""
@@ -91,7 +85,7 @@ class Operator:
         self._ssh_config.write_text(f"{self._proxy}\n")
         self._inventory = folder / "inventory.yaml"
         self._log = folder / "log"
-        self._environment = {
+        self.environment = {
             "MESOSCTL_STATE": str(folder / "state"),
             "MESOSCTL_INVENTORY": str(self._inventory),
             "PYTHONPATH": str(checkout),
@@ -127,16 +121,15 @@ class Operator:
         return self.run(["sh", "-c", f"{script}for pid in $pids; do wait $pid || exit; done"])
 
     def run(self, command: Sequence[str]) -> Spent:
-        """Raises CommandFailed, also for a `plan` with changes, and for a `status` that is not green."""
-        before = self._hosts_cpu()
-        sample = measure(command, self._log, timeout=TIMEOUT, env=self._environment)
-        spent = Spent(wall=sample.wall, client_cpu=sample.cpu, hosts_cpu=self._hosts_cpu() - before)
+        """Raises RuntimeError, also for a `plan` with changes, and for a `status` that is not green."""
+        before = self.read_hosts_cpu()
+        sample = measure(command, self._log, timeout=TIMEOUT, env=self.environment)
         if sample.status:
             output = self._log.read_text()[-3000:]
-            raise CommandFailed(f"{shlex.join(command)} exited with {sample.status}:\n{output}", spent)
-        return spent
+            raise RuntimeError(f"{shlex.join(command)} exited with {sample.status}:\n{output}")
+        return Spent(wall=sample.wall, client_cpu=sample.cpu, hosts_cpu=self.read_hosts_cpu() - before)
 
-    def _hosts_cpu(self) -> float:
+    def read_hosts_cpu(self) -> float:
         return sum(self.read_cpu_by_host())
 
     def read_cpu_by_host(self) -> list[float]:

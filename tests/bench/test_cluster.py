@@ -5,8 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import cluster, per_host
+from tests.bench import cluster
 from tests.bench.cluster import Row, Spent
+from tests.bench.commands import report
+from tests.bench.commands.runner import Cost
 
 pytestmark = pytest.mark.slow
 
@@ -28,6 +30,8 @@ def test_every_row_has_a_sample_and_a_floor(tmp_path: Path) -> None:
     assert all(row["samples"][0]["hosts_cpu"] > 0 for row in rows)
 
 
-def test_the_cost_for_each_host_leaves_out_the_idle_cost() -> None:
-    cost = per_host.Cost(wall=10, client=1, hosts=[3, 3, 3, 1, 2]).subtract_idle([0.1, 0.1, 0.1, 0.05, 0.05])
-    assert per_host.format_row("work", cost) == "| 5 | work | 10.0 | 200 | 1200 | 1000 |"
+@pytest.mark.parametrize(("seconds", "growth"), [(3, "1.0"), (20, "10.0"), (400 / 3, "100.0")])
+def test_growth_from_3_to_20_hosts_is_given_for_ten_times_the_size(seconds: float, growth: str) -> None:
+    small = Cost(client=1, servers=2, megabytes=50, size=3)
+    large = Cost(client=1, servers=seconds - 1, megabytes=50, size=20)
+    assert report.format_table({1: {"plan": small}, 10: {"plan": large}}).split()[-1] == growth

@@ -12,9 +12,11 @@ import sys
 from dataclasses import asdict
 from pathlib import Path
 
-from tests.bench.commands import report
+from tests.bench.commands import lab, report
 from tests.bench.commands.rows import GOALS, ROWS
 from tests.bench.commands.runner import Cost, measure_site
+
+ALL_ROWS = ROWS | lab.ROWS
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -25,7 +27,7 @@ def main(arguments: list[str] | None = None) -> int:
 
     costs: dict[int, dict[str, Cost]] = {1: {}, 10: {}}
     has_failed = False
-    for site, all_rows in ROWS.items():
+    for site, all_rows in ALL_ROWS.items():
         rows = [row for row in all_rows if options.only.search(row.name) and (row in goal_rows or not options.goals)]
         for scale in costs if rows and site.__name__ in options.sites else ():
             print(f"measuring {len(rows)} rows on the site {site.__name__}, at scale {scale}", file=sys.stderr)
@@ -44,7 +46,7 @@ def _parse_options(arguments: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.bench.commands", description=__doc__)
     parser.add_argument("--checkout", type=Path, default=Path(__file__).parents[3], help="measure this folder's code")
     parser.add_argument("--rounds", type=int, default=3)
-    names = [site.__name__ for site in ROWS]
+    names = [site.__name__ for site in ALL_ROWS]
     parser.add_argument("--sites", nargs="+", choices=names, default=names)
     parser.add_argument("--only", type=re.compile, default="", metavar="REGEX", help="only the rows that match")
     parser.add_argument("--goals", action="store_true", help="only the rows that the goals compare")

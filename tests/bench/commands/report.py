@@ -1,5 +1,6 @@
 """Formats the costs as a table with the worst row first, followed by the goals."""
 
+import math
 from collections.abc import Mapping
 
 from tests.bench.commands.rows import GOALS, MAX_GROWTH
@@ -43,7 +44,12 @@ def format_goals(costs: Costs) -> str:
 
 
 def _compute_growths(costs: Costs) -> dict[str, float]:
-    return {name: cost.total / costs[1][name].total for name, cost in costs[10].items() if name in costs[1]}
+    return {name: _compute_growth(costs[1][name], cost) for name, cost in costs[10].items() if name in costs[1]}
+
+
+def _compute_growth(usual: Cost, large: Cost) -> float:
+    """Return the factor by which a cost grows for ten times the size, even if the two sizes are closer than that."""
+    return math.pow(large.total / usual.total, 1 / math.log10(large.size / usual.size))
 
 
 def _format_cost(cost: Cost) -> str:

@@ -12,6 +12,8 @@ class Command:
     note: str = ""
     before: str = ""
     """A shell command that is not measured. It lets the row run alone, and more than once."""
+    is_repeatable: bool = True
+    """If false, the row runs only in the first round."""
 
     @property
     def name(self) -> str:

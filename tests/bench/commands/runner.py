@@ -29,6 +29,8 @@ class Cost:
     servers: float
     megabytes: float
     """The peak memory of the command, or of the server that has the route."""
+    size: int
+    """The size of the site, in a unit of its own."""
 
     @property
     def total(self) -> float:
@@ -48,8 +50,9 @@ def measure_site(
         tempfile.TemporaryDirectory(prefix="bench-", dir="/tmp") as name,
         open_site(Path(name), scale, checkout) as site,
     ):
-        runner = _Runner(site, Path(name), checkout)
-        for row in [*rows] * rounds:
+        runner = _Runner(site, Path(name), checkout, site.size or scale)
+        repeated = [row for row in rows if not isinstance(row, Command) or row.is_repeatable]
+        for row in [*rows, *repeated * (rounds - 1)]:
             try:
                 cost = runner.measure_row(row)
                 costs.setdefault(row.name, []).append(cost)
@@ -60,8 +63,9 @@ def measure_site(
 
 
 class _Runner:
-    def __init__(self, site: Site, folder: Path, checkout: Path) -> None:
+    def __init__(self, site: Site, folder: Path, checkout: Path, size: int) -> None:
         self._site = site
+        self._size = size
         self._folder = folder
         self._variables = {
             "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
@@ -81,7 +85,8 @@ class _Runner:
         line = _format_completion(row) if isinstance(row, Completion) else f"mesosctl {row.line}"
         began = self._read_servers_cpu()
         sample = self._run_shell(line)
-        return Cost(client=sample.cpu, servers=self._read_servers_cpu() - began, megabytes=sample.memory / 2**20)
+        seconds = self._read_servers_cpu() - began
+        return Cost(client=sample.cpu, servers=seconds, megabytes=sample.memory / 2**20, size=self._size)
 
     def _measure_route(self, route: Route) -> Cost:
         server = self._site.servers[route.server]
@@ -90,7 +95,7 @@ class _Runner:
         for _ in range(REQUESTS):
             server.request(Template(route.path).substitute(self._variables), route.body)
         seconds = (self._read_servers_cpu() - began) / REQUESTS
-        return Cost(client=0, servers=seconds, megabytes=megabytes(server.pid, "VmHWM"))
+        return Cost(client=0, servers=seconds, megabytes=megabytes(server.pid, "VmHWM"), size=self._size)
 
     def _run_shell(self, line: str) -> Sample:
         """Run a line with only the site's variables, so that it cannot find the user's own cluster."""
@@ -102,7 +107,7 @@ class _Runner:
         return sample
 
     def _read_servers_cpu(self) -> float:
-        return sum(read_cpu_clock(server.pid) for server in self._site.servers.values())
+        return self._site.read_hosts_cpu() + sum(read_cpu_clock(server.pid) for server in self._site.servers.values())
 
 
 def _format_completion(row: Completion) -> str:

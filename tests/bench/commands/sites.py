@@ -40,6 +40,10 @@ class Site:
     """The servers on this machine whose CPU time is counted, by name."""
     prefix: Sequence[str] = ()
     """The words before each command."""
+    read_hosts_cpu: Callable[[], float] = lambda: 0.0
+    """Returns the CPU seconds that the site's hosts have used so far. They count as the servers' time."""
+    size: int | None = None
+    """Set this if the site's size is not in proportion to its scale."""
 
 
 type OpenSite = Callable[[Path, int, Path], AbstractContextManager[Site]]
