@@ -155,7 +155,16 @@ def _convert_active_run(run: RunStatus) -> ListedRun:
 
 
 def _convert_finished_run(run: FinishedRun, state: RunState) -> ListedRun:
-    return ListedRun(status=state, **msgspec.structs.asdict(run))
+    return ListedRun(
+        id=run.id,
+        status=state,
+        created_at=run.created_at,
+        planned_at=run.planned_at,
+        finished_at=run.finished_at,
+        exit_code=run.exit_code,
+        message=run.message,
+        tasks=run.tasks,
+    )
 
 
 def _convert_missed_times(times: MissedTimes) -> ListedRun:
