@@ -8,7 +8,7 @@ from mesosctl.shared.marathon_model.answers.jobs import JobStatus
 
 def test_a_finished_run_is_listed() -> None:
     run = {"id": "r", "createdAt": "1", "startedAt": "2", "finishedAt": "3", "exitCode": 4, "tasks": ["t"]}
-    job = {"id": "report", "run": {"cmd": "false", "cpus": 1, "mem": 32}, "history": {"failedFinishedRuns": [run]}}
+    job = {"id": "report", "run": {}, "description": "", "labels": {}, "history": {"failedFinishedRuns": [run]}}
     assert merge_runs(msgspec.convert(job, JobStatus)) == [
         ListedRun(
             id="r",
