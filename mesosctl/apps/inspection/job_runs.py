@@ -36,6 +36,8 @@ class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     status: str
     created_at: str
     planned_at: str | None
+    started_at: str | None = None
+    """When a finished run began to run, or None if it never did."""
     finished_at: str | None = None
     exit_code: int | None = None
     message: str
@@ -160,6 +162,7 @@ def _convert_finished_run(run: FinishedRun, state: RunState) -> ListedRun:
         status=state,
         created_at=run.created_at,
         planned_at=run.planned_at,
+        started_at=run.started_at,
         finished_at=run.finished_at,
         exit_code=run.exit_code,
         message=run.message,

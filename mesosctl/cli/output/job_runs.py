@@ -230,9 +230,9 @@ def _describe_result(run: ListedRun) -> str:
 
 
 def _format_run_duration(run: ListedRun) -> str:
-    if not run.finished_at:
+    if not (run.started_at and run.finished_at):
         return "-"
-    elapsed = datetime.fromisoformat(run.finished_at) - datetime.fromisoformat(run.created_at)
+    elapsed = datetime.fromisoformat(run.finished_at) - datetime.fromisoformat(run.started_at)
     return format_duration(elapsed.total_seconds())
 
 

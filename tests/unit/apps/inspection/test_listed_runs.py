@@ -15,6 +15,7 @@ def test_a_finished_run_is_listed() -> None:
             status="FAILED",
             created_at="1",
             planned_at=None,
+            started_at="2",
             finished_at="3",
             exit_code=4,
             message="",
