@@ -70,7 +70,6 @@ from mesosctl.transport.logins.prompts import Purpose, current_prompts
 lazy from mesosctl.engine.catch_up import catch_up, is_cache_incomplete, separate_state_folder
 lazy from mesosctl.inspection.status import status as status_status
 lazy from mesosctl.inspection.status.status import ClusterStatus, with_disasters
-lazy from mesosctl.operations.bundles.offline import BundleSource
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
 
@@ -134,11 +133,6 @@ class Session(Events):
     @property
     def limit(self) -> Limit:
         return self.context.limit
-
-    @property
-    def bundle(self) -> BundleSource | None:
-        """The offline bundle that packages come from, or None if the hosts use their own repositories."""
-        return self.context.bundle
 
     def perform[P: Plan, R: Outcome](
         self,

@@ -164,7 +164,6 @@ class TaskFailure:
     """The agent's id."""
     at: str
     """The time of the failure, in Marathon's format, which sorts correctly as text."""
-    version: str = ""
 
     def __str__(self) -> str:
         what = f"{self.state} on {self.host}" if self.host else self.state
@@ -183,15 +182,6 @@ class TaskFailure:
     def instance(self) -> Instance:
         """The instance that failed."""
         return Instance(task=self.task, state=self.state, host=self.host, agent=self.agent, since=self.at)
-
-
-@frozen()
-class CrashLoop:
-    """A series of crashes that has not ended yet, as reported in Marathon's diagnosis."""
-
-    in_a_row: int
-    """The most consecutive crashes of any one instance."""
-    last: TaskFailure
 
 
 @frozen(kw_only=True)
@@ -220,7 +210,8 @@ class AppState:
     waiting: Waiting | None
     failure: TaskFailure | None
     diagnosis: Diagnosis | None = None
-    crash_loop: CrashLoop | None = None
+    crash_loop: TaskFailure | None = None
+    """The last crash of a series that has not ended yet, as reported in Marathon's diagnosis."""
     warming_up: bool = False
     """Whether an instance has yet to pass its readiness check."""
 
@@ -453,10 +444,8 @@ def _build_app_state(
     failure = _read_task_failure(app.last_task_failure) if app.last_task_failure else None
     # Marathon's `lastTaskFailure` ignores tasks that exit with status 0, but the diagnosis counts such exits as
     # crashes. So the crash loop may have a more recent failure.
-    if crash_loop:
-        last_crash = crash_loop.last
-        if not failure or (failure.task != last_crash.task and failure.at < last_crash.at):
-            failure = last_crash
+    if crash_loop and (not failure or (failure.task != crash_loop.task and failure.at < crash_loop.at)):
+        failure = crash_loop
 
     return AppState(
         id=app.id,
@@ -510,7 +499,7 @@ def _build_pod_state(
         deployments=tuple(actions),
         actions=tuple(actions.values()),
         waiting=queued,
-        failure=crash_loop.last if crash_loop else _find_last_pod_failure(pod.termination_history),
+        failure=crash_loop or _find_last_pod_failure(pod.termination_history),
         diagnosis=pod.diagnosis,
         crash_loop=crash_loop,
     )
@@ -603,11 +592,11 @@ def _find_last_pod_failure(history: Sequence[PodTermination]) -> TaskFailure | N
     )
 
 
-def _read_crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
-    """Return the crash loop that a diagnosis reports, or None."""
+def _read_crash_loop(diagnosis: Diagnosis | None) -> TaskFailure | None:
+    """Return the last crash of the crash loop that a diagnosis reports, or None."""
     if not diagnosis or not (failing := diagnosis.failing):
         return None
-    last = TaskFailure(
+    return TaskFailure(
         task=failing.task_id,
         state="TASK_FINISHED" if failing.exit_status == 0 else "TASK_FAILED",
         message=failing.error,
@@ -615,8 +604,6 @@ def _read_crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
         agent=failing.agent_id,
         at=failing.at,
     )
-
-    return CrashLoop(failing.in_a_row, last)
 
 
 def _read_queue_item(item: QueueAnswer) -> Waiting:
@@ -647,5 +634,4 @@ def _read_task_failure(last: LastTaskFailure) -> TaskFailure:
         host=last.host or "",
         agent=last.agent_id or "",
         at=last.timestamp,
-        version=last.version,
     )

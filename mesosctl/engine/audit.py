@@ -30,6 +30,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.settings.mask import HIDDEN
 from mesosctl.support import user_files
+from mesosctl.support.text import format_utc
 
 UNKNOWN = "unknown"
 """The result that is shown for a run from another machine. The hosts record a run's changes, but not its result."""
@@ -42,7 +43,7 @@ def record_begin(cluster: Cluster, report: Report, mask: Callable[[str], str]) -
         {
             "event": "begin",
             "run": report.run_id,
-            "time": _format_current_time(),
+            "time": format_utc(time.time()),
             "user": lock.describe_operator(),
             "action": report.action,
             "command": _mask_command_line(sys.argv, mask),
@@ -65,7 +66,7 @@ def record_end(cluster: Cluster, report: Report, mask: Callable[[str], str], err
         {
             "event": "end",
             "run": report.run_id,
-            "time": _format_current_time(),
+            "time": format_utc(time.time()),
             "result": result,
             "error": mask(str(error)) if error and not report.interrupted else "",
             "seconds": round(report.seconds, 1),
@@ -90,7 +91,7 @@ def record_ansible_part(
         {
             "event": "part",
             "run": run_id,
-            "time": _format_current_time(),
+            "time": format_utc(time.time()),
             "user": lock.describe_operator(),
             "action": "ansible",
             "command": _mask_command_line(sys.argv, mask),
@@ -210,7 +211,7 @@ def _add_host_change(
     runs: dict[str, dict[str, Any]], host: str, time: str, run_id: str, user: str, action: str, change: str
 ) -> None:
     """Add one line of a host's change log to the record of its run, and create that record if necessary."""
-    run_fields = {"result": UNKNOWN, "run": run_id, "time": _format_time(int(time)), "user": user, "action": action}
+    run_fields = {"result": UNKNOWN, "run": run_id, "time": format_utc(int(time)), "user": user, "action": action}
     record = runs.setdefault(run_id, {**run_fields, "hosts": [], "changes": {}})
     # List the host both among the run's hosts and among the hosts that had this change.
     for host_names in (record["hosts"], record["changes"].setdefault(change, [])):
@@ -251,11 +252,3 @@ def _append(cluster: Cluster, record: dict[str, Any]) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
-
-
-def _format_current_time() -> str:
-    return _format_time(time.time())
-
-
-def _format_time(seconds: float) -> str:
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))

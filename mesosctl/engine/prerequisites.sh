@@ -22,7 +22,6 @@ if [ "$docker" = 1 ]; then
 	data_folders="$data_folders$nl$(docker_folders /etc/containerd/config.toml)"
 	list_forward_chains | sed -n "s/^all /$n blocking_chain /p"
 fi
-tell cpus "$(nproc)"
 sed -n "s/^MemTotal: *\([0-9]*\) kB/$n memory \1/p" /proc/meminfo
 df -Pk / /usr /var 2>/dev/null | awk -v n="$n" 'NR > 1 { print n, "disk", $4, $6 }'
 # An engine that has answered is described by facts/docker.sh.

@@ -95,7 +95,6 @@ class Facts:
     """The current SELinux mode: `absent`, `disabled`, `permissive` or `enforcing`."""
     selinux_config: str = ""
     """SELINUX= of /etc/selinux/config, "" without such a file."""
-    cpus: int = 1
     memory_mb: int = 0
     disk_free_mb: Mapping[str, int] = field(default_factory=dict)
     """Free space at /, /var and /usr."""
@@ -193,8 +192,6 @@ class Facts:
     """The builds in use, by the path of the symlink that points to each."""
     upgrading: bool = False
     """Whether `mesosctl upgrade` has begun, and has not reached all hosts yet."""
-    can_roll_back: bool = False
-    """Whether the host still has the version from before an upgrade."""
     enabled: frozenset[str] = frozenset()
     """The services that mesosctl has enabled, including services that the inventory no longer assigns to the host."""
     started: frozenset[str] = frozenset()

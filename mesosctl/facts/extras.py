@@ -40,7 +40,7 @@ class Extra(FactGroup):
     fault.
     """
     PREREQUISITES = (
-        *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "docker"),
+        *("memory_mb", "disk_free_mb", "mounts", "container", "hardening", "docker"),
         *("time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
     )
     """The other facts of `mesosctl check`. They only show whether a host is fit for an installation."""

@@ -1,6 +1,5 @@
 # shellcheck shell=sh disable=SC2154
 # Prints the state of an upgrade, the unpacked archives, and the builds of the runtime. See runtime.py.
-if [ -f "$S/former/paths" ]; then note can_roll_back 1; fi
 if [ -f "$S/former/paths" ] && [ ! -f "$S/former/complete" ]; then note upgrading 1; fi
 for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
 	# A power cut has emptied a release whose fingerprint is empty: see is_emptied in resources/archives.sh.

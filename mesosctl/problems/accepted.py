@@ -50,7 +50,7 @@ class Accepted:
 
         A problem that `--accept` has matched is also added to `problems`.
         """
-        if any(_matches(id, problem) for id in self.ids) and not self._exceeds_announced(problem):
+        if any(accepts(id, problem) for id in self.ids) and not self._exceeds_announced(problem):
             if problem not in self.problems:
                 self.problems.append(problem)
             return True
@@ -59,7 +59,7 @@ class Accepted:
     @property
     def unmatched(self) -> list[str]:
         """The ids given to `--accept` that have matched no refusal."""
-        return [id for id in dict.fromkeys(self.ids) if not any(_matches(id, problem) for problem in self.problems)]
+        return [id for id in dict.fromkeys(self.ids) if not any(accepts(id, problem) for problem in self.problems)]
 
     def explain_ineffective_ids(self, refusals: Collection[Problem]) -> Iterator[str]:
         """Yield a message for each id that was given to `--accept` but can have no effect.
@@ -84,7 +84,3 @@ class Accepted:
         announced = [earlier for earlier in self.announced if earlier.id == problem.id]
         announced_names = {name for earlier in announced for name in (*earlier.hosts, *earlier.apps)}
         return bool(announced) and not announced_names.issuperset((*problem.hosts, *problem.apps))
-
-
-def _matches(id: str, problem: Problem) -> bool:
-    return accepts(id, problem)

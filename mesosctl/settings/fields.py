@@ -20,6 +20,7 @@ from typing import Any, TypedDict, Unpack, cast
 
 from mesosctl.settings.cautions import Caution
 from mesosctl.settings.kinds import Kind
+from mesosctl.support.frozen import frozen
 
 REQUIRED: Any = dataclasses.MISSING
 """The default of a key that must be given."""
@@ -71,6 +72,7 @@ def inventory_key(kind: Kind, doc: str, **options: Unpack[KeyOptions]) -> Mappin
     return {_METADATA_NAME: (kind, doc, options)}
 
 
+@frozen()
 class Key:
     """A key of the inventory, with everything that the parser, the JSON Schema and the reference page need.
 
@@ -78,29 +80,17 @@ class Key:
     key's value. The arguments are described in `setting` and `KeyOptions`.
     """
 
-    def __init__(
-        self,
-        name: str,
-        kind: Kind,
-        doc: str,
-        *,
-        default: Any,
-        example: str = "",
-        synonyms: tuple[str, ...] = (),
-        common: bool = False,
-        cautions: Sequence[Caution] = (),
-        field_name: str | None = None,
-    ) -> None:
-        self.name = name
-        self.kind = kind
-        self.doc = doc
-        self.default = default
-        self.example = example
-        self.synonyms = synonyms
-        self.common = common
-        self.cautions = cautions
-        self.field_name = field_name
-        """The name of the field that declares the key, or None if the key has no field."""
+    name: str
+    kind: Kind
+    doc: str
+    _: dataclasses.KW_ONLY
+    default: Any
+    example: str = ""
+    synonyms: tuple[str, ...] = ()
+    common: bool = False
+    cautions: Sequence[Caution] = ()
+    field_name: str | None = None
+    """The name of the field that declares the key, or None if the key has no field."""
 
     @property
     def required(self) -> bool:

@@ -2,6 +2,7 @@
 
 import base64
 import re
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 lazy import unicodedata
@@ -103,6 +104,16 @@ def quoted_if_unprintable(name: str) -> str:
 def bracket_ipv6(address: str) -> str:
     """Return an address to which `:port` can be appended. An IPv6 address is put in brackets."""
     return f"[{address}]" if ":" in address else address
+
+
+def format_utc(seconds: float) -> str:
+    """Return a Unix time in the form `2025-01-31T14:05:00Z`."""
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
+
+
+def shorten_to_minute(iso_time: str) -> str:
+    """Shorten an ISO 8601 time to the form `2025-01-31 14:05`."""
+    return iso_time[:16].replace("T", " ")
 
 
 def plural(count: int, word: str) -> str:

@@ -100,7 +100,7 @@ def draft_inventory(
 
     unsurveyed_hosts = _add_unsurveyed_hosts(surveys, flags_by_role, draft)
     _draft_settings(surveys, flags_by_role, name, draft)
-    _draft_hosts_file(hosts, flags_by_role[Role.AGENT], agent_names_by_address, draft)
+    _draft_hosts_file(flags_by_role[Role.AGENT], agent_names_by_address, draft)
     return draft, unsurveyed_hosts
 
 
@@ -389,7 +389,6 @@ def _draft_selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 
 def _draft_hosts_file(
-    hosts: Sequence[SurveyedHost],
     agents: Mapping[str, Mapping[str, str]],
     agent_names_by_address: Mapping[str, str],
     draft: Draft,

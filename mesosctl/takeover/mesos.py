@@ -41,20 +41,18 @@ class ZkAddress(NamedTuple):
     """Each server as ADDRESS:PORT."""
     path: str
     username: str
-    has_password: bool
 
 
 def parse_zk_url(url: str) -> ZkAddress | None:
     """Return the parts of a zk:// address, or None for any other text."""
-    match = re.fullmatch(r"zk://(?:([^/@:]*)(?::([^/@]*))?@)?([^/@]+)(/.*)?", url.strip())
+    match = re.fullmatch(r"zk://(?:([^/@:]*)(?::[^/@]*)?@)?([^/@]+)(/.*)?", url.strip())
     if not match:
         return None
-    username, password, servers, path = match.groups()
+    username, servers, path = match.groups()
     return ZkAddress(
         servers=tuple(servers.split(",")),
         path=(path or "/").rstrip("/") or "/",
         username=username or "",
-        has_password=bool(password),
     )
 
 

@@ -27,7 +27,6 @@ class FoundProcess:
     unit: str
     """The systemd unit that it belongs to, or "" if it was started by hand."""
     user: str
-    executable: str
     arguments: tuple[str, ...]
     environment: Mapping[str, str]
     """The process's environment, reduced to the variables that configure Mesos and Marathon."""
@@ -154,12 +153,11 @@ def _decode_base64(text: str) -> str:
 def _parse_process(text: str) -> FoundProcess:
     """Parse the script's line for a process. `-` stands for an empty field, and the last two fields are base64."""
     # If the environment is empty, the line is one field short. The appended "" fills that gap.
-    _pid, program, unit, user, executable, arguments, environment = [*text.split(" "), ""][:7]
+    _pid, program, unit, user, _executable, arguments, environment = [*text.split(" "), ""][:7]
     return FoundProcess(
         program=program,
         unit=unit.strip("-"),
         user=user,
-        executable=executable.strip("-"),
         arguments=tuple(_decode_base64(arguments).splitlines()),
         environment=parse_variables(_decode_base64(environment).splitlines()),
     )

@@ -102,10 +102,6 @@ class Definition:
             return list_group_apps(self.body)
         return [] if self.is_pod else [(self.id, self.body)]
 
-    @property
-    def app_ids(self) -> tuple[str, ...]:
-        return tuple(id for id, _ in self.apps)
-
 
 def load(sources: Iterable[str]) -> list[Definition]:
     """Return the definitions in these files, with absolute ids and without read-only fields.

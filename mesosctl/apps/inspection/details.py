@@ -7,10 +7,11 @@ from mesosctl.apps.inspection.access import AppAccess, fetch_app_access
 from mesosctl.apps.inspection.blockers import Blocker, find_blockers, lacks_resources
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.logs import LogExcerpt
-from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod, suggest_ids_if_not_found
+from mesosctl.apps.inspection.lookup import find_app_or_pod, suggest_ids_if_not_found
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Document, Spec
 from mesosctl.clients.errors import NotFound
+from mesosctl.clients.marathon import absolute
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE

@@ -14,11 +14,11 @@ from typing import Any
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.diff import FieldChange, list_differences, mask_secrets
 from mesosctl.apps.inspection.kept_volumes import add_volumes_of_failed_release, has_larger_volumes
-from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod
+from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.clients import specs
 from mesosctl.clients.answers import AppOrPod, EventAnswer, Spec, Verbatim
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import MarathonClient
+from mesosctl.clients.marathon import MarathonClient, absolute
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.shared.marathon_model import ModelError, parse_app
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState

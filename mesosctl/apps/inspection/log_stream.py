@@ -16,10 +16,11 @@ from itertools import chain, islice
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.log_selection import LogFormatter, LogSelection, ends_before, format_time, is_over
 from mesosctl.apps.inspection.logs import LogSource, TaskLogs, add_advice
-from mesosctl.apps.inspection.lookup import absolute, suggest_ids_if_not_found
+from mesosctl.apps.inspection.lookup import suggest_ids_if_not_found
 from mesosctl.apps.inspection.single_task_logs import SingleTaskLogs
 from mesosctl.clients.log_reader import MIN_PAGE_BYTES, LogReader, LogText
 from mesosctl.clients.log_spool import PageSpool
+from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.log_pages import MAX_PAGE_BYTES, MICROSECONDS, STREAMS, Mark
 from mesosctl.support.frozen import frozen

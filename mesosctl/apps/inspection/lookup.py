@@ -13,7 +13,6 @@ from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
 from mesosctl.support.spelling import find_near_names
 
-__all__ = ["absolute", "find_app_or_pod", "suggest_ids_if_not_found"]
 _MAX_SUGGESTED = 5
 """The most ids that one suggestion lists."""
 

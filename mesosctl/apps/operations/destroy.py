@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from mesosctl.apps.definitions.files import list_group_members
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.deployments import are_locked_only_by_first_start
-from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod
+from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.apps.operations.base import MarathonOperation
 from mesosctl.apps.operations.bulk_removal import try_to_destroy_together
 from mesosctl.apps.operations.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -16,6 +16,7 @@ from mesosctl.apps.operations.tracking import DeploymentTracker, WaitOptions
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
+from mesosctl.clients.marathon import absolute
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import is_below
 from mesosctl.shared.marathon_model.answers.verdict import Change

@@ -13,7 +13,7 @@ from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.history import VersionHistory, list_lifted_restrictions
 from mesosctl.apps.inspection.judgement import ReleaseFailed
 from mesosctl.apps.inspection.kept_volumes import add_kept_volumes, describe_kept_volumes
-from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod
+from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.apps.inspection.waiting import fetch_app_states
 from mesosctl.apps.operations.admission import list_known_unserved, make_change
 from mesosctl.apps.operations.base import MarathonOperation
@@ -24,7 +24,7 @@ from mesosctl.apps.operations.tracking import DeploymentTracker, WaitOptions
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import Deployment, MarathonClient
+from mesosctl.clients.marathon import Deployment, MarathonClient, absolute
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.verdict import Code

@@ -33,7 +33,7 @@ from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.known_users import fetch_current_users
 from mesosctl.support import user_files
-from mesosctl.support.text import host_list
+from mesosctl.support.text import host_list, shorten_to_minute
 from mesosctl.tasks.marathon import browser_certificate
 from mesosctl.transport.http.route import Routes, Way
 
@@ -210,7 +210,7 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
 
     if users:
         rows = (
-            (account.name, account.level, " ".join(account.groups), _format_to_minute(account.changed))
+            (account.name, account.level, " ".join(account.groups), shorten_to_minute(account.changed))
             for account in users
         )
         print_table([("NAME", "LEVEL", "GROUPS", "CHANGED (UTC)"), *rows], optional=("CHANGED (UTC)",))
@@ -223,11 +223,6 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
     return conclude(
         ExitCode.OK, lambda: {"cluster": session.cluster.name, "users": list(map(_make_user_document, users))}
     )
-
-
-def _format_to_minute(iso_time: str) -> str:
-    """Shorten an ISO 8601 time to the form `2025-01-31 14:05`."""
-    return iso_time[:16].replace("T", " ")
 
 
 def _list_marathon_urls(cluster: Cluster) -> list[str]:

@@ -13,10 +13,11 @@ from mesosctl.apps.inspection.causes.buffering import explain_missing_output
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.log_selection import LogSelection
 from mesosctl.apps.inspection.log_stream import LogItem, LogLines, LogStream
-from mesosctl.apps.inspection.lookup import absolute, find_app_or_pod
+from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.log_options import since_option, timestamps_option, until_option
 from mesosctl.cli.screen import echo, echo_task_output
+from mesosctl.clients.marathon import absolute
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.shared.log_pages import STREAMS
 from mesosctl.support.snippets import format_snippet

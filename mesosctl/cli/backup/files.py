@@ -4,7 +4,6 @@ These commands are `backup`, `restore`, `state export` and `state import`. In th
 `--output json` prints.
 """
 
-import time
 from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -24,7 +23,7 @@ from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, generations, previous, sealed
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.saving import BackupWritten, SavePlan, follow_link
-from mesosctl.support.text import list_some, plural, printable
+from mesosctl.support.text import format_utc, list_some, plural, printable
 lazy from mesosctl.operations.backup import instances, trees
 lazy from mesosctl.settings.references import read_secret_reference
 
@@ -78,7 +77,7 @@ def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
 
 def contents_document(file: Path, archive: Contents) -> Fields:
     """Return the JSON fields that list what a backup holds. The fields contain only names, and no saved values."""
-    made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(archive.made))
+    made = format_utc(archive.made)
     listing: dict[str, object] = {
         "cluster": archive.cluster,
         "made": made,

@@ -29,7 +29,7 @@ from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model.applied_settings import SettingChange
 from mesosctl.model.report import Report
 from mesosctl.shared.durations import format_duration
-from mesosctl.support.text import host_list
+from mesosctl.support.text import host_list, shorten_to_minute
 from mesosctl.tasks.mesos import logins
 
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
@@ -190,7 +190,7 @@ def _show_run(record: Entry) -> None:
 def _run_row(record: Entry) -> tuple[str, ...]:
     """Return a run's cells for `COLUMNS`."""
     return (
-        _format_to_minute(record.get("time", "")),
+        shorten_to_minute(record.get("time", "")),
         short_id(record["run"]),
         record.get("user", ""),
         record.get("action", ""),
@@ -205,12 +205,7 @@ def _request_row(request: Entry) -> tuple[str, ...]:
     """Return a request's cells for `COLUMNS`. The columns that apply only to runs are left empty."""
     who = f"{request['login'] or '-'} from {request['address'] or '-'}"
     action = f"{request['service']}: {request['action']} {request['object']}"
-    return (_format_to_minute(request["time"]), "", who, action, request["result"], "", "", "")
-
-
-def _format_to_minute(iso_time: str) -> str:
-    """Shorten an ISO 8601 time to the form `2025-01-31 14:05`."""
-    return iso_time[:16].replace("T", " ")
+    return (shorten_to_minute(request["time"]), "", who, action, request["result"], "", "", "")
 
 
 def _format_value(value: Any) -> str:

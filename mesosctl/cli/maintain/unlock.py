@@ -5,7 +5,6 @@ Each command that changes hosts locks them first, so that two runs cannot interf
 locked host to the run that holds its lock.
 """
 
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -27,7 +26,7 @@ from mesosctl.cli.session import Session
 from mesosctl.engine.lock_holder import describe_locks, group_by_run
 from mesosctl.errors import ExitCode
 from mesosctl.operations.hosts.unlock import Unlock, Unlocked, UnlockPlan
-from mesosctl.support.text import host_list
+from mesosctl.support.text import format_utc, host_list
 
 
 @click.command(short_help="Release the locks that a killed mesosctl left on the hosts.")
@@ -93,11 +92,7 @@ def _build_lock_documents(plan: UnlockPlan) -> Iterator[Fields]:
             "run": holder.run,
             "owner": holder.owner,
             "action": holder.action or None,
-            "since": _format_utc(holder.since) if holder.since else None,
-            "expires": _format_utc(max(plan.holders[name].expires for name in hosts)),
+            "since": format_utc(holder.since) if holder.since else None,
+            "expires": format_utc(max(plan.holders[name].expires for name in hosts)),
             "hosts": hosts,
         }
-
-
-def _format_utc(moment: float) -> str:
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))

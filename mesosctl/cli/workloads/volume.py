@@ -13,7 +13,6 @@ from typing import BinaryIO
 import click
 
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.apps.inspection.lookup import absolute
 from mesosctl.apps.inspection.volumes import Spare, fetch_volumes, find_spares
 from mesosctl.cli.common import (
     RunOptions,
@@ -42,6 +41,7 @@ from mesosctl.cli.workloads.volume_views import (
     VolumeImportView,
     VolumeRestoreView,
 )
+from mesosctl.clients.marathon import absolute
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.operations.storage.lost_volumes import StartEmpty
 from mesosctl.operations.storage.volume_file import TarSource, TarTarget

@@ -25,7 +25,7 @@ from mesosctl.resources.types import Resource
 from mesosctl.security import users, vault
 from mesosctl.shared.logins import hash_password
 from mesosctl.shared.marathon_model import is_well_formed, make_absolute
-from mesosctl.support.text import host_list
+from mesosctl.support.text import format_utc, host_list
 from mesosctl.tasks import Stage
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.flags import agent_flags
@@ -49,8 +49,6 @@ STEP = Step(Stage("logins", "Logins", ()), _make_login_resources)
 class UserPlan(Plan):
     user: UserRecord
     """The new revision of the user's record."""
-    previous: UserRecord | None = None
-    """The user's record before the change, or None for a new user."""
 
 
 class _ChangeUser(Operation[UserPlan, Outcome]):
@@ -146,9 +144,9 @@ class AddUser(_ChangeUser):
             groups=tuple(sorted(set(map(make_absolute, self.groups)))),
             hash=hash_password(self.password, os.urandom(16), generated=self.given_password is None),
             revision=previous.revision + 1 if previous else 1,
-            changed=_format_current_time(),
+            changed=format_utc(time.time()),
         )
-        return UserPlan(user=user, previous=previous, question=f"Replace {self.name}?" if exists else "")
+        return UserPlan(user=user, question=f"Replace {self.name}?" if exists else "")
 
 
 @dataclass
@@ -165,8 +163,8 @@ class RemoveUser(_ChangeUser):
     def _plan_revision(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
         if previous is None:
             raise UsageError(f"{cluster.name} has no user {self.name}", fix="mesosctl user list")
-        user = replace(previous, hash="", revision=previous.revision + 1, changed=_format_current_time())
-        return UserPlan(user=user, previous=previous, question=f"Remove {self.name}?")
+        user = replace(previous, hash="", revision=previous.revision + 1, changed=format_utc(time.time()))
+        return UserPlan(user=user, question=f"Remove {self.name}?")
 
 
 def _require_level_enforcement(cluster: Cluster) -> None:
@@ -213,7 +211,3 @@ def _find_root_only_agents(cluster: Cluster) -> Iterable[str]:
     """Return the agents that run every task as root, because their flag `switch_user` is off."""
     agents = cluster.with_role(Role.AGENT)
     return (host.name for host in agents if agent_flags(cluster, host).get("switch_user", "true") in ("false", "0"))
-
-
-def _format_current_time() -> str:
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())

@@ -6,8 +6,8 @@
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
-from mesosctl.apps.inspection.lookup import absolute
 from mesosctl.apps.operations.volume_plan import VolumePlan, is_on
+from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents, select_bound_to
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role

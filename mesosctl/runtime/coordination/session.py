@@ -282,10 +282,6 @@ class ZooKeeperSession:
         """Replace a node's ACL. Raises NoNodeError, and NoAuthError if the node belongs to another user."""
         await self._wait(self._client.set_acls_async(path, acl))
 
-    async def delete(self, path: str) -> None:
-        """Delete a node. Raises NoNodeError."""
-        await self._wait(self._client.delete_async(path))
-
     async def ensure_path(self, path: str, acl: list[ACL] | None = None) -> None:
         """Create a node and all of its missing parents. Nodes that already exist are not changed."""
         prefix = ""

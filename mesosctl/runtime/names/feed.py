@@ -69,7 +69,6 @@ class NameFeed(MarathonFollower):
 
     def __init__(self, settings: Callable[[], NamesSettings], changed: asyncio.Event) -> None:
         super().__init__(settings, data_name="names", retry_seconds=_RETRY_SECONDS)
-        self._settings = settings
         self._changed = changed
         self._file = Path(settings().work_dir) / "names.json"
         self._saved = b""

@@ -12,7 +12,7 @@ from collections.abc import Callable, ItemsView, Iterable
 
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import kinds, text, validation
-from mesosctl.runtime.resources.amounts import Amount, Items, Quantities, Ranges, ResourcesError, covers, minus, plus
+from mesosctl.runtime.resources.amounts import Amount, Quantities, Ranges, ResourcesError, covers, minus, plus
 from mesosctl.runtime.resources.kinds import Form, ResourceKind
 from mesosctl.runtime.resources.roles import UNRESERVED
 
@@ -217,11 +217,6 @@ class Resources:
         """Return the union of the ranges of the resource with this name, such as "ports"."""
         parts = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Ranges))
         return sum(parts, Ranges())
-
-    def set(self, name: str) -> Items:
-        """Return the union of the sets of the resource with this name."""
-        parts = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Items))
-        return sum(parts, Items())
 
     def names(self) -> tuple[str, ...]:
         return tuple(dict.fromkeys(kind.name for kind in self._amounts))

@@ -41,9 +41,6 @@ class Conversion(NamedTuple):
             raise ResourcesError(f"Persistent volume {self.consumed} cannot be removed due to additional shared copies")
         return rest + self.converted
 
-    def allocated_to(self, role: str) -> Conversion:
-        return self._replace(consumed=self.consumed.allocated_to(role), converted=self.converted.allocated_to(role))
-
     def to_unallocated(self) -> Conversion:
         return self._replace(consumed=self.consumed.to_unallocated(), converted=self.converted.to_unallocated())
 

@@ -180,7 +180,7 @@ def _convert_to_dashes(text: str) -> str:
     return re.sub(r"[^a-z0-9-]", "", re.sub(r"[._]", "-", text.lower())).strip("-")
 
 
-def _reverse_id(id: str) -> str:
+def to_dotted_name(id: str) -> str:
     """Return the segments of an id in reverse order, joined by dots: `/shop/web` becomes `web.shop`."""
     return ".".join(reversed(id.strip("/").split("/")))
 
@@ -207,12 +207,12 @@ def app_names(id: str) -> tuple[str, ...]:
     the shortened name unique. The name still ends with the top group, so that it cannot collide with the names of apps
     in another top group.
     """
-    dashed = _convert_to_dashes(_reverse_id(id))
+    dashed = _convert_to_dashes(to_dotted_name(id))
     if is_shortened(id):
         top_group = _convert_to_dashes(id.split("/")[1])[-_LONGEST_TOP_GROUP:].lstrip("-") if parent(id) != ROOT else ""
         suffix = f"-{_hash_text(id, 10)}-{top_group}".rstrip("-")
         dashed = dashed[: _LONGEST_LABEL - len(suffix)].rstrip("-") + suffix
-    return tuple(filter(_is_name, dict.fromkeys((dashed, _reverse_id(id)))))
+    return tuple(filter(_is_name, dict.fromkeys((dashed, to_dotted_name(id)))))
 
 
 def keeps_truncated_name(spec: RunSpec) -> bool:
@@ -227,7 +227,7 @@ def keeps_truncated_name(spec: RunSpec) -> bool:
 
 def names_of(spec: RunSpec) -> tuple[str, ...]:
     """Return the DNS names that an app or a pod asks for, without the domain."""
-    truncated_names = (make_dns_label(_reverse_id(spec.id)),) if keeps_truncated_name(spec) else ()
+    truncated_names = (make_dns_label(to_dotted_name(spec.id)),) if keeps_truncated_name(spec) else ()
     return (*truncated_names, *app_names(spec.id))
 
 
@@ -238,7 +238,7 @@ def task_name(app_id: str, task_id: str, agent_id: str) -> str:
     It consists of the app's name, a hash of the task's id, and the last part of the agent's id.
     """
     suffix = f"-{_hash_text(task_id, 5)}-{make_dns_label(agent_id.rpartition('-')[2])[:20]}"
-    app_label = make_dns_label(_reverse_id(app_id))
+    app_label = make_dns_label(to_dotted_name(app_id))
     return make_dns_label(app_label[: _LONGEST_LABEL - len(suffix)] + suffix)
 
 
@@ -399,7 +399,7 @@ def find_taken_names(
 
 def _index_by_task_prefix(specs: Iterable[RunSpec]) -> dict[str, str]:
     """Return the id of each app and pod, keyed by the prefix that the DNS names of its tasks begin with."""
-    return {make_dns_label(_reverse_id(spec.id))[:_KEPT_IN_TASK_NAME].rstrip("-"): spec.id for spec in specs}
+    return {make_dns_label(to_dotted_name(spec.id))[:_KEPT_IN_TASK_NAME].rstrip("-"): spec.id for spec in specs}
 
 
 def _find_task_owner(claim: NameClaim, owners: dict[str, str]) -> str | None:

@@ -269,7 +269,6 @@ COMPONENT = Component(
     # Patterns for the files that Marathon creates in those folders.
     entries=Entries(logs=LOG_ENTRIES),
     log=configuration.log_file,
-    address=service.build_url,
     describe_open_access=_describe_open_access,
     leftovers=_list_leftovers,
     # How `status` examines Marathon. The keys and the documents are for the JSON output: `key` and `document` describe

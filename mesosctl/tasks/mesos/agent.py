@@ -244,7 +244,6 @@ COMPONENT = Component(
     entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),  # the files that the agent creates in those folders
     folders_in_use=_find_folders_in_use,
     log=lambda cluster: service.log_file(cluster, service.AGENT),
-    address=service.agent_address,
     describe_open_access=_describe_open_access,
     before_reset=_build_task_stopper,
     # How `status` examines an agent. In the JSON output, the field `registered` has the result of `_is_registered`.

@@ -293,7 +293,6 @@ COMPONENT = Component(
     entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),  # the files that the master creates in those folders
     folders_in_use=_find_folders_in_use,
     log=lambda cluster: service.log_file(cluster, service.MASTER),
-    address=service.master_address,
     leftovers=_list_leftovers,
     # `mesosctl reset` deletes the unpacked releases last, when nothing needs them any more.
     after_reset=lambda: [releases.build_removal_of_all_releases()],

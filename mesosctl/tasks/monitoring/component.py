@@ -247,7 +247,6 @@ COMPONENT = Component(
     entries=Entries(data=programs.DATA_ENTRIES),
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",
-    address=prometheus_url,
     leftovers=_list_leftovers,
     # How `status` examines monitoring. `key` and `summary_key` are the fields of one host and of all hosts in the JSON
     # output.

@@ -20,7 +20,6 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Archive, FileReverted, Resource
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
-from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.status import (
     Description,
@@ -235,7 +234,6 @@ COMPONENT = Component(
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_get_folders_in_use,
     log=service.log_file,
-    address=lambda cluster, host: endpoint(host.address, cluster.zookeeper.client_port),
     # What anyone who can connect may do without a password. The text is used in a security warning.
     describe_open_access=lambda cluster, host: (
         "" if cluster.zookeeper.credentials else "change any app, and which master leads"

@@ -34,7 +34,7 @@ REAL_RESOURCES = (
     "previous files of mesos-agent",
     "removal of the files kept",
 )
-REAL_FACTS = ("releases", "incomplete_releases", "runtimes", "upgrading", "can_roll_back")
+REAL_FACTS = ("releases", "incomplete_releases", "runtimes", "upgrading")
 
 
 class RuntimeHosts(fake_hosts.FakeHosts):

@@ -535,9 +535,7 @@ class Marathon:
         change: Callable[[Group], Group],
         *,
         force: bool = False,
-        version: str | None = None,
         restart: Collection[str] = (),
-        rolled_back: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
         by: str | None = None,
     ) -> Deployment:
@@ -551,9 +549,7 @@ class Marathon:
         pass through.
         """
         old = self._root
-        planned = self.plan_update(
-            old, change(old), version=version, restart=restart, rolled_back=rolled_back, kills=kills
-        )
+        planned = self.plan_update(old, change(old), restart=restart, kills=kills)
         return self.commit_update(planned, force=force, by=by)
 
     def cancel(

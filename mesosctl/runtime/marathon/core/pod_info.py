@@ -27,7 +27,6 @@ from mesosctl.runtime.marathon.core.task_info import (
     make_limits,
     make_secret_volume,
     make_uris,
-    to_dotted_name,
 )
 from mesosctl.runtime.protocol import tasks
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID, TaskID
@@ -41,6 +40,7 @@ from mesosctl.runtime.protocol.containers import (
 from mesosctl.runtime.protocol.resources import Image, Volume
 from mesosctl.runtime.protocol.tasks import DiscoveryInfo, ExecutorInfo, Port, Ports, TaskInfo
 from mesosctl.shared.marathon_model import EnvSecret, Pod, PodContainer
+from mesosctl.shared.marathon_model.names import to_dotted_name
 from mesosctl.shared.marathon_model.pod import PodEndpoint, PodHealthCheck
 
 _EPHEMERAL_VOLUMES_FOLDER = "volumes"

@@ -53,6 +53,7 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model import AppVolume as AppVolume
 from mesosctl.shared.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpCheck
+from mesosctl.shared.marathon_model.names import to_dotted_name
 
 STOP_LABELS = {STOPS_PARENTS_FIRST: "true"}
 _COMMAND_EXECUTORS = ("", "//cmd")
@@ -167,11 +168,6 @@ def make_limits(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
         for name, amount in amounts.items()
         if amount is not None
     }
-
-
-def to_dotted_name(app_id: str) -> str:
-    """Return an app's id in the form of a DNS name: `/shop/db` becomes `db.shop`."""
-    return ".".join(reversed(app_id.strip("/").split("/")))
 
 
 def make_environment(variables: Mapping[str, str | EnvSecret], secrets: SecretValues) -> Environment:

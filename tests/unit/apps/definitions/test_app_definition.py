@@ -139,7 +139,7 @@ class TestRead:
         text = "id: g\napps: [{id: a}, {id: /g/b}]\ngroups: [{id: h, apps: [{id: ../c}, {id: d}]}]\n"
         (found,) = read(write(tmp_path, text))
         assert found.is_group
-        assert assign_id(found, None).app_ids == ("/g/a", "/g/b", "/g/c", "/g/h/d")
+        assert [id for id, _ in assign_id(found, None).apps] == ["/g/a", "/g/b", "/g/c", "/g/h/d"]
 
 
 HOST = {"id": "/host", "cmd": "x", "ports": [0]}
