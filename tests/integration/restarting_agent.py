@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.recovery import kill_orphans
+from mesosctl.runtime.agent.recovery.processes import kill_orphans
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo

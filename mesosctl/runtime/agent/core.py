@@ -38,7 +38,7 @@ from mesosctl.runtime.agent.records import (
     FrameworkRecord,
     UnusableVolume,
 )
-from mesosctl.runtime.agent.recovery import RecoveredState, restore_registry
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, restore_registry
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.agent.volumes import is_volume, volume_key, without_volumes
 from mesosctl.runtime.agent_protocol import TERMINAL

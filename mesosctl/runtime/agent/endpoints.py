@@ -17,7 +17,7 @@ from mesosctl.runtime.agent.authorized_view import make_authorized_view
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.executor_api import ExecutorApi
 from mesosctl.runtime.agent.files import find_app_of_path, find_required_permission, list_attached_files
-from mesosctl.runtime.agent.nested import NestedContainers
+from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext
 from mesosctl.runtime.agent.real_use import measure_usage

@@ -33,18 +33,12 @@ from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
 from mesosctl.runtime.agent.local_copies import LocalCopies
 from mesosctl.runtime.agent.log_rotation import make_equal_limits, parse_logger_limits
 from mesosctl.runtime.agent.master_link import AgentRefusedError, MasterLink
-from mesosctl.runtime.agent.nested import NestedContainers
+from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.own_executors import OwnExecutors
-from mesosctl.runtime.agent.recovery import (
-    CLEANUP,
-    SHUTDOWN,
-    RecoveredState,
-    RecoveryError,
-    RecoveryGate,
-    forget_agent_id,
-    kill_orphans,
-    take_over,
-)
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, RecoveryError, forget_agent_id
+from mesosctl.runtime.agent.recovery.gate import RecoveryGate
+from mesosctl.runtime.agent.recovery.processes import kill_orphans
+from mesosctl.runtime.agent.recovery.takeover import CLEANUP, SHUTDOWN, take_over
 from mesosctl.runtime.agent.reserve import Reserve, is_full
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc
 from mesosctl.runtime.agent.security import configure_authentication, load_executor_tokens, make_master_headers

@@ -16,7 +16,7 @@ from typing import Any
 
 from mesosctl.runtime.agent.authorized_view import may_view_container
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.nested import NestedContainers
+from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.statistics import Usage, list_running_executors
 from mesosctl.runtime.authorization import Permit

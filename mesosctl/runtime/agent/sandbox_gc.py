@@ -19,7 +19,7 @@ from pathlib import Path
 from mesosctl.runtime import probe_names
 from mesosctl.runtime.agent.checkpoint import LATEST, META, Store, executor_folder, framework_folder, run_folder
 from mesosctl.runtime.agent.garbage import Garbage, Kind
-from mesosctl.runtime.agent.recovery import iter_sandboxed_processes
+from mesosctl.runtime.agent.recovery.processes import iter_sandboxed_processes
 from mesosctl.runtime.agent.sandbox import LATEST as LATEST_RUN
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.background import skip_on_failure

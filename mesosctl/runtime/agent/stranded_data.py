@@ -25,8 +25,7 @@ from itertools import chain
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from mesosctl.runtime.agent.recovery import RecoveredState
-from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredTask
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, RecoveredTask
 from mesosctl.runtime.agent.volumes import is_volume, persistence_id, volume_key, volume_path
 from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.protocol.resources import Resource

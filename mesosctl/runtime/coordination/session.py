@@ -26,7 +26,6 @@ from kazoo.exceptions import (
     NoAuthError,
     NodeExistsError,
     NoNodeError,
-    SessionExpiredError,
 )
 from kazoo.handlers.threading import SequentialThreadingHandler
 from kazoo.protocol.states import KazooState, ZnodeStat
@@ -42,10 +41,7 @@ __all__ = [
     "KazooException",
     "NoAuthError",
     "NoNodeError",
-    "NodeExistsError",
-    "SessionExpiredError",
     "SessionKey",
-    "ZnodeStat",
     "ZooKeeperSession",
     "new_client",
 ]

@@ -7,7 +7,7 @@ invalid value raises ValueError.
 from __future__ import annotations
 
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.runtime.master.allocator import AllocatorOptions
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from mesosctl.runtime.protocol.basics import RateLimits
 from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.resources import ResourcesError, check_role

@@ -18,7 +18,7 @@ from mesosctl.runtime.master.accept_offers import OfferAcceptor
 from mesosctl.runtime.master.actions import Emit, HostAnswer
 from mesosctl.runtime.master.agent_reconciler import AgentReconciler
 from mesosctl.runtime.master.agents import Agents
-from mesosctl.runtime.master.allocator import Allocator
+from mesosctl.runtime.master.allocator.hierarchical import Allocator
 from mesosctl.runtime.master.draining import Draining
 from mesosctl.runtime.master.frameworks import Frameworks
 from mesosctl.runtime.master.inverse_offers import InverseOffers

@@ -20,7 +20,7 @@ from mesosctl.runtime.master.actions import (
     FrameworkUpdated,
     ToScheduler,
 )
-from mesosctl.runtime.master.allocator import compile_constraints
+from mesosctl.runtime.master.allocator.constraints import compile_constraints
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.records import Framework, MasterTask
 from mesosctl.runtime.master.state import State

@@ -20,7 +20,7 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from mesosctl.runtime import docker_down
-from mesosctl.runtime.master.allocator import Allocation
+from mesosctl.runtime.master.allocator.options import Allocation
 from mesosctl.runtime.master.held_offers import HeldOffers
 from mesosctl.runtime.master.records import Capability, Framework, MasterOffer, RegisteredAgent
 from mesosctl.runtime.master.state import State

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from mesosctl.runtime.master.allocator import AllocatorOptions
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from mesosctl.runtime.protocol.basics import RateLimits
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.shared.acls import Acls

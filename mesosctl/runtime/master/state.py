@@ -13,7 +13,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.master.actions import Change, Emit, ToAgent, ToScheduler
-from mesosctl.runtime.master.allocator import Allocator
+from mesosctl.runtime.master.allocator.hierarchical import Allocator
 from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.master.records import (
     Capability,

@@ -9,7 +9,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.checkpoint import Store
 from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, FrameworkRecord, UnusableVolume
-from mesosctl.runtime.agent.recovery import RecoveredState
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState
 from mesosctl.runtime.agent.statistics import read_process_usage
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo, MasterInfo

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from random import Random
 
-from mesosctl.runtime.master.allocator import Allocation, Allocator, AllocatorOptions
+from mesosctl.runtime.master.allocator.hierarchical import Allocator
+from mesosctl.runtime.master.allocator.options import Allocation, AllocatorOptions
 from mesosctl.runtime.protocol.basics import DomainInfo, FrameworkID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.offers import Filters

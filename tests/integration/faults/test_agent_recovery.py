@@ -22,7 +22,7 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.log_rotation import LOGROTATE_MODULE
-from mesosctl.runtime.agent.recovery import iter_sandboxed_processes
+from mesosctl.runtime.agent.recovery.processes import iter_sandboxed_processes
 from mesosctl.runtime.process.processes import kill_all
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo

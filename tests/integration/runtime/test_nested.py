@@ -19,7 +19,7 @@ from mesosctl.runtime.agent.containerizer.base import Isolator
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import PidsIsolator
 from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, find_host_hierarchies
 from mesosctl.runtime.agent.fetching import Destination
-from mesosctl.runtime.agent.nested import NestedContainers, Surroundings, base_environment
+from mesosctl.runtime.agent.nested.containers import NestedContainers, Surroundings, base_environment
 from mesosctl.runtime.agent.nested.groups import NestedGroups
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext

@@ -10,7 +10,7 @@ import msgspec
 
 from mesosctl.runtime.agent.checkpoint import LATEST, META
 from mesosctl.runtime.agent.journal import FileChange, Journal, apply_changes
-from mesosctl.runtime.agent.recovery import read_checkpoints
+from mesosctl.runtime.agent.recovery.checkpoint_reader import read_checkpoints
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
 from tests.helpers.runtime.agent_bench import AGENT_ID, Bench

@@ -25,8 +25,9 @@ from mesosctl.runtime.agent.checkpoint import LATEST, META, RESOURCES
 from mesosctl.runtime.agent.journal import Journal, replay_journal
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.program import connect_after_recovery
-from mesosctl.runtime.agent.recovery import RecoveredState, RecoveryError, read_checkpoints, take_over
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, RecoveryError, read_checkpoints
 from mesosctl.runtime.agent.recovery.compatibility import find_incompatibility
+from mesosctl.runtime.agent.recovery.takeover import take_over
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import link_volumes
 from mesosctl.runtime.flags.agent import AgentFlags

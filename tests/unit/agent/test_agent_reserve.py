@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.agent.journal import Journal, replay_journal
-from mesosctl.runtime.agent.recovery import read_checkpoints
+from mesosctl.runtime.agent.recovery.checkpoint_reader import read_checkpoints
 from mesosctl.runtime.agent.reserve import RESERVED_BYTES, RESERVED_INODES, Reserve
 from mesosctl.shared.disk_space import DiskSpace
 from tests.helpers.runtime.agent_bench import task

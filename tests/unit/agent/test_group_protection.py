@@ -8,17 +8,8 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.marathon.api.unprivileged import find_excessive_memory, find_privileged_fields
-from mesosctl.shared.marathon_model import (
-    App,
-    AppVersionInfo,
-    Group,
-    app_json,
-    collect_apps,
-    parse_app,
-    parse_pod,
-    put,
-    stamp_versions,
-)
+from mesosctl.shared.marathon_model import App, Group, app_json, collect_apps, parse_app, parse_pod, put, stamp_versions
+from mesosctl.shared.marathon_model.app import AppVersionInfo
 from mesosctl.shared.marathon_model.names import (
     DOMAIN,
     app_names,

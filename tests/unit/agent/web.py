@@ -13,7 +13,7 @@ import aiohttp
 
 from mesosctl.runtime.agent.endpoints import make_routes
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
-from mesosctl.runtime.agent.nested import NestedContainers
+from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.program import ROUTE_PREFIX
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.flags.agent import AgentFlags

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from mesosctl.runtime.agent import recovery
+from mesosctl.runtime.agent.recovery.checkpoint_reader import read_checkpoints
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.coordination.registry import FILE_NAME, FileStorage, MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
@@ -78,5 +78,5 @@ def test_checkpoints_of_a_later_release_are_refused_and_left_untouched(tmp_path:
     write_durably(tmp_path / "meta/boot_id", b"one")
     before = files(tmp_path)
     with pytest.raises(UnknownFormatError, match="meta/starts" + REFUSED):
-        recovery.read_checkpoints(str(tmp_path), strict=strict, boot_id="another")
+        read_checkpoints(str(tmp_path), strict=strict, boot_id="another")
     assert files(tmp_path) == before

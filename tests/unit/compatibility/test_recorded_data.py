@@ -12,7 +12,7 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import checkpoint
 from mesosctl.runtime.agent.nested.checkpoint import ContainerRecord, NestedCheckpoint
-from mesosctl.runtime.agent.recovery import RecoveredState, read_checkpoints
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, read_checkpoints
 from mesosctl.runtime.coordination.registry import FileStorage
 from mesosctl.runtime.marathon.core.structs import AppHistory
 from mesosctl.runtime.marathon.store import records

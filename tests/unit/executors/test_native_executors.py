@@ -16,7 +16,7 @@ from mesosctl.runtime.agent.checkpoint import Store
 from mesosctl.runtime.agent.drivers.receiver import ExecutorDrivers
 from mesosctl.runtime.agent.environment import AgentAddress, make_executor_environment
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
-from mesosctl.runtime.agent.recovery import RecoveredState, read_checkpoints
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, read_checkpoints
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.libprocess import messages

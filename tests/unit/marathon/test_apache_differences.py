@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime.marathon.options import Options
-from mesosctl.shared.marathon_model import Setup, ValidationError, admit, parse_app
+from mesosctl.shared.marathon_model import Setup, ValidationError, parse_app
+from mesosctl.shared.marathon_model.admission import admit
 from mesosctl.shared.marathon_model.answers.task_output import without_chatter
 from mesosctl.shared.marathon_model.answers.verdict import Change
 from mesosctl.shared.marathon_model.apache_mesos import DIFFERENCES, Effect

@@ -15,7 +15,8 @@ import pytest
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.marathon.options import Options, make_core_options
-from mesosctl.runtime.master.allocator import Allocator, AllocatorOptions
+from mesosctl.runtime.master.allocator.hierarchical import Allocator
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from mesosctl.runtime.protocol.basics import DurationInfo, TimeInfo, Unavailability
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.offers import Filters, Offer

@@ -11,8 +11,9 @@ import pytest
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, reconcile
 from mesosctl.runtime.marathon.core.structs import Assessment, Condition, Goal, Instance
 from mesosctl.runtime.protocol.tasks import TaskState
-from mesosctl.shared.marathon_model import App, AppVersionInfo, UpgradeStrategy
+from mesosctl.shared.marathon_model import App
 from mesosctl.shared.marathon_model.answers.ports import Availability
+from mesosctl.shared.marathon_model.app import AppVersionInfo, UpgradeStrategy
 from tests.helpers.cases import limit_cases
 from tests.helpers.runtime.marathon_core import World
 

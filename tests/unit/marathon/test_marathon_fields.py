@@ -12,14 +12,13 @@ import pytest
 from mesosctl.shared.marathon_model import (
     Setup,
     ValidationError,
-    admit,
     app_json,
-    find_refused_fields,
     find_unknown_fields,
     parse_app,
     parse_pod,
     pod_json,
 )
+from mesosctl.shared.marathon_model.admission import admit, find_refused_fields
 from mesosctl.shared.marathon_model.field_table import TABLES, Implemented, RefusedField
 from tests.unit.marathon.fields import FORMS, MINIMAL, VALUES, children, samples, with_field
 

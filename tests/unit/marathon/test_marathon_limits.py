@@ -14,7 +14,8 @@ from yarl import URL
 from mesosctl.runtime.marathon import event_bus
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES
-from mesosctl.shared.marathon_model import admission, validate_app
+from mesosctl.shared.marathon_model import admission
+from mesosctl.shared.marathon_model.validation import validate_app
 from tests.helpers.calls import calls
 from tests.helpers.runtime.marathon_api import Api, api_test, serving
 from tests.unit.marathon.samples import CHANGES

@@ -19,20 +19,18 @@ from mesosctl.shared.marathon_model import (
     InvalidJson,
     Setup,
     ValidationError,
-    admit,
     app_json,
     dependency_order,
-    needs_restart,
-    only_scales,
     parse_app,
-    parse_group,
     parse_pod,
     pod_json,
     update_app,
-    update_group,
-    validate_app,
     validate_group,
 )
+from mesosctl.shared.marathon_model.admission import admit
+from mesosctl.shared.marathon_model.group_parser import parse_group, update_group
+from mesosctl.shared.marathon_model.validation import validate_app
+from mesosctl.shared.marathon_model.versions import needs_restart, only_scales
 
 CASES = Path(__file__).parents[1] / "cases" / "marathon"
 DEFAULT = json.loads((CASES / "default.json").read_text())

@@ -12,18 +12,9 @@ from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
 from mesosctl.runtime.resources import Resources
-from mesosctl.shared.marathon_model import (
-    Group,
-    Pod,
-    find_pod,
-    parse_pod,
-    pod_json,
-    put,
-    remove,
-    update_group,
-    validate_group,
-    validate_pod,
-)
+from mesosctl.shared.marathon_model import Group, Pod, find_pod, parse_pod, pod_json, put, remove, validate_group
+from mesosctl.shared.marathon_model.group_parser import update_group
+from mesosctl.shared.marathon_model.validation_pod import validate_pod
 from tests.helpers.runtime.marathon_api import Api, api_test
 from tests.unit.marathon.pods import FRAMEWORK, Site, container, shop
 

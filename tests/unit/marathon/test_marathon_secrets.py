@@ -14,7 +14,8 @@ from mesosctl.runtime.marathon.core.effects import SecretChanged
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretStore, UnavailableSecretError
 from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store.archive import Archive
-from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, Setup, ValidationError, admit, parse_app, parse_pod
+from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, Setup, ValidationError, parse_app, parse_pod
+from mesosctl.shared.marathon_model.admission import admit
 from tests.helpers.runtime.marathon_core import World
 
 KEY, OTHER_KEY = b"k" * 32, b"o" * 32

@@ -13,7 +13,6 @@ from hypothesis import strategies as st
 
 from mesosctl.shared.marathon_model import (
     App,
-    AppVersionInfo,
     Group,
     InvalidJson,
     Pod,
@@ -29,19 +28,18 @@ from mesosctl.shared.marathon_model import (
     find_group,
     find_pod,
     group_json,
-    needs_restart,
-    only_scales,
     parse_app,
-    parse_group,
     parse_pod,
     put,
     remove,
     update_app,
-    update_group,
-    validate_app,
     validate_group,
-    validate_pod,
 )
+from mesosctl.shared.marathon_model.app import AppVersionInfo
+from mesosctl.shared.marathon_model.group_parser import parse_group, update_group
+from mesosctl.shared.marathon_model.validation import validate_app
+from mesosctl.shared.marathon_model.validation_pod import validate_pod
+from mesosctl.shared.marathon_model.versions import needs_restart, only_scales
 from tests.helpers.cases import limit_cases
 
 NGINX: dict[str, Any] = {

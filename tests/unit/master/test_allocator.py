@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from mesosctl.runtime.master.allocator import AllocatorOptions
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.quota import QuotaConfig

@@ -19,7 +19,7 @@ from mesosctl.runtime.master.allocation_flags import (
     parse_roles,
     parse_weights,
 )
-from mesosctl.runtime.master.allocator import AllocatorOptions
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from mesosctl.runtime.master.program import create_master_info
 from mesosctl.runtime.master.rate_limits import Throttle
 from mesosctl.runtime.protocol.errors import Refusal

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.runtime.master.allocator import AllocatorOptions
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, MASTER, OLD_INFO, Cluster
 
 INTERVAL = 10.0

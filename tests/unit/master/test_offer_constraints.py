@@ -8,8 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.runtime.master.allocator import compile_constraints
-from mesosctl.runtime.master.allocator.constraints import excludes
+from mesosctl.runtime.master.allocator.constraints import compile_constraints, excludes
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import OfferConstraints

@@ -22,7 +22,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import endpoints as agent_endpoints
 from mesosctl.runtime.agent import host
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
-from mesosctl.runtime.agent.nested import NestedContainers
+from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.program import ROUTE_PREFIX
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper

@@ -14,7 +14,7 @@ from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.executor_api import find_call_error
 from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, UnusableVolume
-from mesosctl.runtime.agent.recovery import RecoveredRun, forget_agent_id, read_checkpoints
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredRun, forget_agent_id, read_checkpoints
 from mesosctl.runtime.agent.sandbox import sandbox_path
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo

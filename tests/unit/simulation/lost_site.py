@@ -12,7 +12,8 @@ import pytest
 
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition
-from mesosctl.shared.marathon_model import admit, parse_app, put
+from mesosctl.shared.marathon_model import parse_app, put
+from mesosctl.shared.marathon_model.admission import admit
 from tests.unit.simulation import executors
 from tests.unit.simulation.agents import Host
 from tests.unit.simulation.books import Books

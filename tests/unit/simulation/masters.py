@@ -19,7 +19,7 @@ from mesosctl.runtime.master.actions import (
     ToAgent,
     ToScheduler,
 )
-from mesosctl.runtime.master.allocator import AllocatorOptions
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from mesosctl.runtime.master.core import Master, check_call
 from mesosctl.runtime.master.host_probe import PROBE_SECONDS
 from mesosctl.runtime.master.options import MasterOptions

@@ -13,7 +13,7 @@ from mesosctl.runtime.agent.updates import StatusUpdates
 from mesosctl.runtime.master.agent_reconciler import AgentReconciler
 from mesosctl.runtime.master.agent_records import AgentRecords
 from mesosctl.runtime.master.agents import Agents
-from mesosctl.runtime.master.allocator import Allocator
+from mesosctl.runtime.master.allocator.hierarchical import Allocator
 from mesosctl.runtime.master.draining import Draining
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.records import RegisteredAgent as AgentRecord

@@ -16,7 +16,8 @@ from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.shared.limits import ServerLimits
-from mesosctl.shared.marathon_model import Setup, admit, parse_app, parse_pod, put
+from mesosctl.shared.marathon_model import Setup, parse_app, parse_pod, put
+from mesosctl.shared.marathon_model.admission import admit
 from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit.simulation import executors
 from tests.unit.simulation.agents import Host

@@ -9,7 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from mesosctl.runtime.marathon.core.structs import Condition
-from mesosctl.runtime.master.allocator import Allocator, AllocatorOptions
+from mesosctl.runtime.master.allocator.hierarchical import Allocator
+from mesosctl.runtime.master.allocator.options import AllocatorOptions
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.offers import Filters, Offer

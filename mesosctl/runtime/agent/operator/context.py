@@ -10,7 +10,7 @@ from aiohttp import web
 
 from mesosctl.runtime.agent.authorized_view import make_authorized_view
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.nested import NestedContainers
+from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.statistics import Usage
 from mesosctl.runtime.authorization import ANYTHING, Permit
 from mesosctl.runtime.clock import Clock

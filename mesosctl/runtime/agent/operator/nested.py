@@ -17,12 +17,7 @@ from aiohttp import hdrs, web
 
 from mesosctl.runtime.agent.authorized_view import check_access_to_task, check_container_action, check_launch
 from mesosctl.runtime.agent.containerizer.base import AllocatedResources, compute_nested_resources
-from mesosctl.runtime.agent.nested import (
-    NestedContainers,
-    NotFoundError,
-    RunningError,
-)
-from mesosctl.runtime.agent.nested.containers import name_of, root_of
+from mesosctl.runtime.agent.nested.containers import NestedContainers, NotFoundError, RunningError, name_of, root_of
 from mesosctl.runtime.agent.nested.switchboard import AttachableIO
 from mesosctl.runtime.agent.operator.context import (
     AgentContext,

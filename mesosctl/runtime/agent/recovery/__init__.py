@@ -8,30 +8,3 @@
 `RecoveryGate` holds back HTTP clients until this is done. `agent/checkpoint.py` and `agent/journal.py` describe what
 the agent checkpoints, and when.
 """
-
-from mesosctl.runtime.agent.recovery.checkpoint_reader import (
-    RecoveredRun,
-    RecoveredState,
-    RecoveryError,
-    forget_agent_id,
-    read_checkpoints,
-    restore_registry,
-)
-from mesosctl.runtime.agent.recovery.gate import RecoveryGate
-from mesosctl.runtime.agent.recovery.processes import iter_sandboxed_processes, kill_orphans
-from mesosctl.runtime.agent.recovery.takeover import CLEANUP, SHUTDOWN, take_over
-
-__all__ = [
-    "CLEANUP",
-    "SHUTDOWN",
-    "RecoveredRun",
-    "RecoveredState",
-    "RecoveryError",
-    "RecoveryGate",
-    "forget_agent_id",
-    "iter_sandboxed_processes",
-    "kill_orphans",
-    "read_checkpoints",
-    "restore_registry",
-    "take_over",
-]

@@ -4,9 +4,3 @@ It shares resources by dominant resource fairness, first among roles, which form
 among the frameworks of a role. It does no I/O. The master reports every change to it, calls `allocate`, and turns the
 result into offers. Begin with `hierarchical.py`.
 """
-
-from mesosctl.runtime.master.allocator.constraints import Constraints, compile_constraints
-from mesosctl.runtime.master.allocator.hierarchical import Allocator
-from mesosctl.runtime.master.allocator.options import Allocation, AllocatorOptions
-
-__all__ = ["Allocation", "Allocator", "AllocatorOptions", "Constraints", "compile_constraints"]

@@ -9,7 +9,9 @@ from mesosctl.apps.definitions.files import Definition
 from mesosctl.apps.definitions.reference.entries import TOPICS, collect_entries
 from mesosctl.cli import root
 from mesosctl.cli.local.example import EXAMPLES
-from mesosctl.shared.marathon_model import Setup, admit, find_unknown_fields, parse_app, parse_group, parse_pod
+from mesosctl.shared.marathon_model import Setup, find_unknown_fields, parse_app, parse_pod
+from mesosctl.shared.marathon_model.admission import admit
+from mesosctl.shared.marathon_model.group_parser import parse_group
 from mesosctl.shared.marathon_model.job_admission import admit_job
 
 SETUP = Setup(role="marathon", secrets=True, features=("gpu_resources",))
