@@ -103,14 +103,6 @@ class Definition:
         return [] if self.is_pod else [(self.id, self.body)]
 
 
-def load(sources: Iterable[str]) -> list[Definition]:
-    """Return the definitions in these files, with absolute ids and without read-only fields.
-
-    Raises UsageError if a file cannot be read or parsed, or if a definition has no id.
-    """
-    return [with_own_id(definition) for source in sources for definition in read(source)]
-
-
 def read_all(sources: Sequence[str], variables: Variables = NO_VARIABLES) -> list[Definition]:
     """Return the definitions in these files and folders, as `read` does. Each file is read once."""
     return [definition for file in list_files(sources) for definition in read(file, variables)]

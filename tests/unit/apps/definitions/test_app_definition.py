@@ -11,11 +11,12 @@ from click.testing import CliRunner
 
 from mesosctl.apps.definitions.documents import parse_text
 from mesosctl.apps.definitions.edit import collect_changed_fields, is_assignment, merge_changes, read_app_file
-from mesosctl.apps.definitions.files import assign_id, define_command_app, load, read
+from mesosctl.apps.definitions.files import assign_id, define_command_app, read
 from mesosctl.apps.inspection.diff import diff_update, list_differences
 from mesosctl.cli.local.example import example
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import app_json, parse_app
+from tests.helpers.toolkit.definition_files import load
 
 GUIDE: dict[str, Any] = json.loads((Path(__file__).parents[4] / "examples/nginx.json").read_text())
 CHECKED = {

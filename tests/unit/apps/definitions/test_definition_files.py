@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.apps.definitions.files import Definition, file_warnings, load, read
+from mesosctl.apps.definitions.files import Definition, file_warnings, read
 from mesosctl.apps.definitions.jobs import split_jobs
 from mesosctl.errors import UsageError
+from tests.helpers.toolkit.definition_files import load
 
 APP = "id: web\nmem: 32\nenv:\n  CITY: Köln\n"
 

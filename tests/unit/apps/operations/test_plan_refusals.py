@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.apps.definitions.files import Definition, load
+from mesosctl.apps.definitions.files import Definition
 from mesosctl.apps.inspection import deployments
 from mesosctl.apps.inspection.connection import ClusterConnection, MarathonSelection
 from mesosctl.apps.operations.apply import ApplyApps
@@ -16,6 +16,7 @@ from mesosctl.apps.operations.update import UpdateApp, UpdatePlan
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.shared.marathon_model import app_json, parse_app
 from mesosctl.support.yaml_writer import format_yaml
+from tests.helpers.toolkit.definition_files import load
 from tests.unit.apps.stored_apps import Stored
 
 WEB = {"id": "/web", "cmd": "serve", "env": {"DEBUG": "1"}, "healthChecks": [{"path": "/"}, {"path": "/up"}]}
