@@ -141,3 +141,15 @@ def test_at_the_limit_a_secret_can_be_changed_but_not_added() -> None:
 
     changes = [("first", "a"), ("second", "a"), ("first", "b")]
     assert asyncio.run(statuses()) == [201, 422, 200]
+
+
+@pytest.mark.parametrize(("query", "listed"), [("?name=two", ["two"]), ("?name=tw", []), ("", ["one", "two"])])
+def test_one_secret_is_found_without_listing_the_others(query: str, listed: list[str]) -> None:
+    async def list_names() -> list[str]:
+        async with serving("--secret_keys", "keys") as api:
+            api.context.marathon.secrets = SecretStore(api.context.writer.archive.secrets, lambda: [b"k" * 32])
+            for name in ("one", "two"):
+                await api("PUT", f"/v2/secrets/{name}", {"value": "a"})
+            return [secret["name"] for secret in (await api("GET", f"/v2/secrets{query}")).json["secrets"]]
+
+    assert asyncio.run(list_names()) == listed

@@ -71,13 +71,14 @@ class SecretRoutes:
         return make_routes_below(PATH, patterns, first="secret")
 
     async def index(self, request: web.Request) -> web.Response:
-        """Respond with the status of each secret in the groups that the caller may change."""
+        """Respond with the status of each secret in the groups that the caller may change. `?name=` selects one."""
         login = get_non_admin_login(request)  # None for an admin
         sealed_by_name = self._context.marathon.secrets.sealed
         if not self._context.setup.secrets:
             raise ApiError(422, SECRETS_OFF)
 
-        names = sorted(name for name in sealed_by_name if login is None or login.covers(secret_group(name)))
+        selected = sealed_by_name.keys() & request.query.getall("name", sealed_by_name)
+        names = sorted(name for name in selected if login is None or login.covers(secret_group(name)))
         uses = self._collect_uses()
         return make_json_response(request, SecretList(tuple(self._build_status(name, uses[name]) for name in names)))
 
