@@ -60,13 +60,13 @@ class ClusterApis:
         urls = [url.strip() for url in self._url.split(",") if url.strip()] if self._url else []
         if self.cluster and not urls:
             urls = endpoints.list_marathon_urls(self.cluster)
-        return MarathonClient([self._connect_to_server(url, self.login) for url in urls])
+        return MarathonClient([self.connect_to_server(url, self.login) for url in urls])
 
     def master(self) -> master.Master:
         """Return a client of the leading Mesos master."""
         login = endpoints.find_login(self.cluster, Role.MASTER) if self.cluster else None
         return master.Master(
-            lambda url: self._connect_to_server(url, login),
+            lambda url: self.connect_to_server(url, login),
             endpoints.list_master_urls(self.cluster) if self.cluster else [],
         )
 
@@ -91,9 +91,9 @@ class ClusterApis:
         # Create the cached property `_routes` now. Several threads will call the returned function at once, and each
         # thread might otherwise create its own `Routes`.
         _ = self._routes
-        return lambda url: self._connect_to_server(url, endpoints.find_agent_login(cluster, url))
+        return lambda url: self.connect_to_server(url, endpoints.find_agent_login(cluster, url))
 
-    def _connect_to_server(self, url: str, login: Login | None) -> client.HttpClient:
+    def connect_to_server(self, url: str, login: Login | None) -> client.HttpClient:
         """Return a client of the server at `url`. The client trusts the cluster's CA, and may connect through SSH."""
         if not self.cluster:
             return client.HttpClient(url, login=login, ca_file=self._ca_file)

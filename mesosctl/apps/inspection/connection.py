@@ -2,15 +2,15 @@
 
 Most of these commands only need Marathon's address and a user. If no address is given, the address comes from the
 inventory. If there is no inventory either, the command uses the local test cluster of `mesosctl dev`, if that cluster
-is running. `ClusterConnection` also provides clients for the Mesos master and the agents of the same cluster.
+is running. `ClusterConnection` also provides a client for the same cluster's master.
+`agent_access` reaches its agents.
 """
 
 import functools
 import os
 import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 lazy import shlex
 
 from mesosctl.clients.apis import ClusterApis
@@ -18,10 +18,7 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inventory.find import find_inventory, find_marathon, refuse_misnamed_inventory
 from mesosctl.support.frozen import frozen
 from mesosctl.support.releases import OLDEST_RELEASE, is_too_old
-lazy from mesosctl.apps.inspection.logs import TaskLogs
-lazy from mesosctl.clients import endpoints, master, sandbox
-lazy from mesosctl.clients.sandbox import AGENT_PORT
-lazy from mesosctl.clients.state import Instance
+lazy from mesosctl.clients import endpoints, master
 lazy from mesosctl.engine.catch_up import catch_up, separate_state_folder
 lazy from mesosctl.engine.renamed_cluster import follow_renaming
 lazy from mesosctl.inventory import load
@@ -84,7 +81,7 @@ class ClusterConnection(ClusterApis):
         find_dev: Callable[[], LocalCluster | None] = lambda: None,
     ) -> None:
         self._selection = selection
-        self._user = selection.user
+        self.user = selection.user
         self._ask_password = ask_password
         self._find_dev = find_dev
         self._refresh_lock = threading.Lock()
@@ -140,9 +137,9 @@ class ClusterConnection(ClusterApis):
             path, require_secrets=self._via_ssh, uses_proxy=False, copies_secrets=False, state_dir=state_dir
         )
 
-    def _connect_to_server(self, url: str, login: Login | None) -> HttpClient:
+    def connect_to_server(self, url: str, login: Login | None) -> HttpClient:
         try:
-            return super()._connect_to_server(url, login)
+            return super().connect_to_server(url, login)
         except MesosctlError as error:
             if not self._url and (local := self._find_dev()):
                 error.fix = f"for the cluster of `mesosctl dev`, pass -m {local.url}. For the inventory's: {error.fix}"
@@ -185,7 +182,7 @@ class ClusterConnection(ClusterApis):
             return None
 
         self.cluster = current
-        if self._user is None:
+        if self.user is None:
             self.login = endpoints.find_login(current)
 
         # Map each of the cluster's old logins to the new login for the same account. A login that is not in this map
@@ -193,7 +190,7 @@ class ClusterConnection(ClusterApis):
         new_logins = dict(
             zip(endpoints.list_possible_logins(former, url), endpoints.list_possible_logins(current, url), strict=True)
         )
-        return self._connect_to_server(url, new_logins.get(login, login) if login else None)
+        return self.connect_to_server(url, new_logins.get(login, login) if login else None)
 
     def require_inventory(self) -> DeclaredCluster:
         """Return the inventory's cluster. If there is none, raise a UsageError that explains how to select one."""
@@ -225,16 +222,16 @@ class ClusterConnection(ClusterApis):
 
     def make_apis_factory(self) -> Callable[..., ClusterApis]:
         """Return a factory for `ClusterApis` with this connection's address, user and CA, for operations on hosts."""
-        login = self.login if self._user else None
+        login = self.login if self.user else None
         return functools.partial(ClusterApis, url=self._url, login=login, ca_file=self._ca_file, via_ssh=self._via_ssh)
 
     @functools.cached_property
     def login(self) -> Login | None:
         """The credentials for Marathon, from `--user` or else from the inventory. Raises UsageError."""
-        if self._user is None:
+        if self.user is None:
             return super().login
-        from_variable = ":" not in self._user and PASSWORD_VARIABLE in os.environ
-        return self._resolve_login(f"{self._user}:env:{PASSWORD_VARIABLE}" if from_variable else self._user, "Marathon")
+        from_variable = ":" not in self.user and PASSWORD_VARIABLE in os.environ
+        return self.resolve_login(f"{self.user}:env:{PASSWORD_VARIABLE}" if from_variable else self.user, "Marathon")
 
     @functools.cached_property
     def dev_cluster(self) -> LocalCluster | None:
@@ -279,44 +276,6 @@ class ClusterConnection(ClusterApis):
 
         return endpoint(self.cluster.host(name).address, int(port))
 
-    def find_docker_refusal(self, apps: Iterable[Mapping[str, Any]]) -> RefusedError | None:
-        """Return an error if an app needs Docker, and the selected cluster is a `mesosctl dev` without Docker.
-
-        Use it as a plan's last `refusal`, so that definitions can be checked on a machine that cannot run them.
-        """
-        for app in apps:
-            container = app.get("container")
-            needs_docker = isinstance(container, dict) and container.get("docker")
-            if needs_docker and self.dev_cluster and not self.dev_cluster.has_docker:
-                return RefusedError(
-                    f"{app['id']} needs Docker, which was not available when `mesosctl dev` started",
-                    fix="check that `docker ps` works for this user, then start `mesosctl dev` again",
-                )
-        return None
-
-    def open_logs(self, agent_user: str | None = None) -> TaskLogs:
-        """Return a reader for the output of tasks. `agent_user` is the login given with `--agent-user`."""
-        return TaskLogs(
-            self.marathon, functools.cache(lambda: self.open_agents(agent_user)), direct=agent_user is not None
-        )
-
-    def open_agents(self, user: str | None) -> sandbox.Agents:
-        """Return a client that reads sandboxes directly from the agents. `user` is the value of `--agent-user`."""
-        login = self._resolve_login(user, "the agents") if user is not None else None
-        marathons_master = self.marathon.master_url()
-        masters = [marathons_master] if marathons_master else []
-        port = AGENT_PORT
-        if self.cluster:
-            masters += endpoints.list_master_urls(self.cluster)
-            port = self.cluster.mesos.agent.port
-
-        def connect(url: str) -> HttpClient:
-            if self.cluster and not login:
-                return self._connect_to_server(url, endpoints.find_agent_login(self.cluster, url))
-            return self._connect_to_server(url, login)
-
-        return sandbox.Agents(connect, masters, agent_port=port)
-
     @property
     def has_marathon(self) -> bool:
         return not self.cluster or bool(self._url or self.cluster.with_role(Role.MARATHON))
@@ -327,10 +286,10 @@ class ClusterConnection(ClusterApis):
 
         The masters' addresses come from the inventory, or else from Marathon.
         """
-        if self.cluster and not self._user:
+        if self.cluster and not self.user:
             return self.master()
         fix = "--user needs a user that the masters know too; if Marathon has TLS, they must have it as well"
-        return master.Master(lambda url: self._connect_to_server(url, self._mesos_login), self._masters, fix)
+        return master.Master(lambda url: self.connect_to_server(url, self.mesos_login), self._masters, fix)
 
     @functools.cached_property
     def _masters(self) -> list[str]:
@@ -343,9 +302,9 @@ class ClusterConnection(ClusterApis):
         raise MesosctlError("is not connected to a master", where=self.marathon.url, fix=fix)
 
     @property
-    def _mesos_login(self) -> Login | None:
+    def mesos_login(self) -> Login | None:
         """The credentials for the master. They come from the inventory, or else are the same as for Marathon."""
-        if self.cluster and not self._user:
+        if self.cluster and not self.user:
             return endpoints.find_login(self.cluster, Role.MASTER)
         # If Marathon uses TLS and the master does not, send no password, because it would travel in clear text.
         loses_tls = self.has_marathon and self.marathon.url.startswith("https:") and "http://" in self._masters[0]
@@ -356,33 +315,18 @@ class ClusterConnection(ClusterApis):
 
         A master that has its own list of users (`has_logins`) checks the password itself, and does not pass it on.
         """
-        return self._mesos_login is not None and not self.mesos.has_logins()
-
-    def make_agent_client_factory(self, instance: Instance, user: str | None) -> Callable[[], HttpClient]:
-        """Return a function that creates HTTP clients for the agent that runs an instance. Raises MesosctlError.
-
-        The requests go through the master if the master can forward them without revealing our password. Otherwise they
-        go directly to the agent. They always go directly if `user`, the value of `--agent-user`, is given.
-        """
-        if user is None and not self.master_forwards_password() and self.mesos.forwards_to_agents():
-            url, login = f"{self.mesos.leader().url}/page/agents/{instance.agent}", self._mesos_login
-        else:
-            url = self.mesos.agent_url(instance.agent)
-            login = self._resolve_login(user, "the agent") if user else None
-            if self.cluster and not user and not self._user:
-                login = endpoints.find_agent_login(self.cluster, url)
-        return lambda: self._connect_to_server(url, login)
+        return self.mesos_login is not None and not self.mesos.has_logins()
 
     def make_agent_connector(self) -> Callable[[str], HttpClient]:
         """Return a function that creates a client for the agent at a URL.
 
         The password of `--user` is never sent to an agent.
         """
-        if self.cluster and not self._user:
+        if self.cluster and not self.user:
             return self._make_agent_connector(self.cluster)
-        return lambda url: self._connect_to_server(url, None)
+        return lambda url: self.connect_to_server(url, None)
 
-    def _resolve_login(self, user: str, server: str) -> Login:
+    def resolve_login(self, user: str, server: str) -> Login:
         """Return the credentials for `NAME` or `NAME:SECRET`, asking for the password if needed. Raises UsageError."""
         name, _, reference = user.partition(":")
         if not reference:

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from mesosctl.apps.inspection.access import AppAccess, fetch_app_access
+from mesosctl.apps.inspection.agent_access import open_logs
 from mesosctl.apps.inspection.blockers import Blocker, find_blockers, lacks_resources
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.logs import LogExcerpt
@@ -77,7 +78,7 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
 
     excerpt = None
     if with_output and state.failure and state.status in ("failing", "delayed"):
-        excerpt = connection.open_logs().read_excerpt(state.id, state.failure.instance)
+        excerpt = open_logs(connection).read_excerpt(state.id, state.failure.instance)
 
     blocker = None
     if with_output and lacks_resources(state):

@@ -13,6 +13,7 @@ from contextlib import closing, suppress
 from functools import partial
 from itertools import chain, islice
 
+from mesosctl.apps.inspection.agent_access import open_logs
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.log_selection import LogFormatter, LogSelection, ends_before, format_time, is_over
 from mesosctl.apps.inspection.logs import LogSource, TaskLogs, add_advice
@@ -119,7 +120,7 @@ class LogStream:
         open_stream = partial(cls, names=names, part=part, selection=selection, follows=follows)
         try:
             with suggest_ids_if_not_found(connection, absolute(id)):
-                return open_stream(connection.open_logs(agent_user), absolute(id))
+                return open_stream(open_logs(connection, agent_user), absolute(id))
         except MesosctlError as error:
             raise_if_refused(error)
             is_task = False

@@ -1,5 +1,6 @@
 """Finds a task of any framework by its id, and opens its files, without Marathon's help."""
 
+from mesosctl.apps.inspection.agent_access import make_agent_client_factory
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.logs import LogSource
 from mesosctl.clients.log_reader import LogReader
@@ -40,5 +41,5 @@ class SingleTaskLogs:
     def open_file(self, id: str, task: Instance, name: str, period: Period | None = None) -> LogReader:
         """Return a reader for the file `name` in the sandbox of a task that `list_sources` has last returned."""
         framework_id = next(framework_id for framework_id, source in self._sources.items() if source.task is task)
-        connect = self._connection.make_agent_client_factory(task, self._agent_user)
+        connect = make_agent_client_factory(self._connection, task, self._agent_user)
         return LogReader(SandboxFiles(connect(), task, framework_id), name, period)

@@ -15,6 +15,7 @@ from mesosctl.apps.definitions.variables import NO_VARIABLES, Variables
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.operations.admission import require_versions
 from mesosctl.apps.operations.base import MarathonOperation
+from mesosctl.apps.operations.docker_refusal import find_docker_refusal
 from mesosctl.apps.operations.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.apps.operations.job_groups import GroupJobs, destroy_group_jobs, find_group_jobs
 from mesosctl.apps.operations.jobs import ApplyJobs, JobsPlan
@@ -112,7 +113,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             jobs = self._make_jobs_operation().plan(connection)
             plan = replace(plan, jobs=jobs, pending=plan.pending or jobs.pending, refusal=jobs.refusal)
 
-        if refusal := plan.refusal or connection.find_docker_refusal(change.after for change in plan.released):
+        if refusal := plan.refusal or find_docker_refusal(connection, (change.after for change in plan.released)):
             return replace(plan, refusal=refusal)
 
         plan = self._plan_pruning(plan, connection)

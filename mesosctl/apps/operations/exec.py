@@ -7,6 +7,7 @@ Docker tasks, the command goes over SSH to the Docker engine on the agent's host
 from collections.abc import Callable
 from functools import partial
 
+from mesosctl.apps.inspection.agent_access import make_agent_client_factory
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.clients import specs
@@ -60,7 +61,7 @@ def find_exec_target(
         raise SessionError(f"{app.id} has no instances", fix=see_why)
 
     chosen_instance = choose_instance(app, instance)
-    agent = TaskAgent(connection.make_agent_client_factory(chosen_instance, agent_user), chosen_instance.host)
+    agent = TaskAgent(make_agent_client_factory(connection, chosen_instance, agent_user), chosen_instance.host)
     containers_by_task = agent.running_containers()
     # The last argument tells `choose_task` whether a task is running.
     task, container_name = choose_task(app.id, chosen_instance, container, containers_by_task.__contains__)

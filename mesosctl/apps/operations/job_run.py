@@ -20,6 +20,7 @@ from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.job_output import OUTAGE_SECONDS, RunOutput, Write
 from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.apps.operations.base import MarathonOperation, MarathonPlan
+from mesosctl.apps.operations.docker_refusal import find_docker_refusal
 from mesosctl.clients import specs
 from mesosctl.clients.errors import Forbidden, NotFound
 from mesosctl.clients.jobs import JobClient
@@ -91,7 +92,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
         jobs = JobClient(connection.marathon)
         if isinstance(self.job, str):
             # The check for Docker expects apps, so the job's `run` section is passed in place of an app's `container`.
-            refusal = connection.find_docker_refusal([{"id": self.job, "container": jobs.job(self.job).run}])
+            refusal = find_docker_refusal(connection, [{"id": self.job, "container": jobs.job(self.job).run}])
             return JobRunPlan(id=self.job, title=self.job, refusal=refusal)
 
         task, own_groups = self.job, jobs.deploy_groups()
@@ -108,7 +109,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             temporary=self._add_time_limit(job),
             app=app.id if app else None,
             omitted_volumes=tuple(list_omitted_volumes(app)) if app else (),
-            refusal=connection.find_docker_refusal([{"id": job["id"], "container": job["run"]}]),
+            refusal=find_docker_refusal(connection, [{"id": job["id"], "container": job["run"]}]),
         )
 
     def apply(self, plan: JobRunPlan, connection: ClusterConnection, emit: Callable[[RunEvent], None]) -> RunStatus:

@@ -16,6 +16,7 @@ from mesosctl.apps.definitions.places import resolve_pointer
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.operations import admission
 from mesosctl.apps.operations.base import MarathonOperation, MarathonPlan
+from mesosctl.apps.operations.docker_refusal import find_docker_refusal
 from mesosctl.errors import RefusedError
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus
 from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
@@ -92,7 +93,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         as_apps = ({"id": job.id, "container": job.body["run"]} for job in self.definitions)
         return JobsPlan(
             pending=any(change.kind != "none" for change in changes),
-            refusal=refusal or connection.find_docker_refusal(as_apps),
+            refusal=refusal or find_docker_refusal(connection, as_apps),
             verdict=verdict,
             accepted=self.accepted,
             changes=changes,

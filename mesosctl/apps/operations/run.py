@@ -16,6 +16,7 @@ from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.apps.inspection.diff import format_old_and_new, list_differences, mask_secrets
 from mesosctl.apps.operations.admission import add_lost_fields, make_refusal_error
 from mesosctl.apps.operations.base import MarathonOperation
+from mesosctl.apps.operations.docker_refusal import find_docker_refusal
 from mesosctl.apps.operations.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.apps.operations.plans import ChangeKind, SpecChange, compare_specs
 from mesosctl.apps.operations.release import AppsRelease
@@ -149,7 +150,7 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         refusal = (
             plan.refusal
             or make_refusal_error(verdict, self.accepted, tree.specs, command="app run")
-            or connection.find_docker_refusal(change.after for change in created)
+            or find_docker_refusal(connection, (change.after for change in created))
         )
         return replace(plan, verdict=verdict, refusal=refusal)
 

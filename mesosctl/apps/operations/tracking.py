@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from mesosctl.apps.inspection.access import fetch_app_access
+from mesosctl.apps.inspection.agent_access import open_logs
 from mesosctl.apps.inspection.causes.cause import Cause
 from mesosctl.apps.inspection.causes.finder import CauseFinder
 from mesosctl.apps.inspection.connection import ClusterConnection
@@ -516,6 +517,6 @@ class DeploymentTracker:
         return outputs
 
     def _emit_output(self, id: str, instance: Instance) -> LogExcerpt:
-        excerpt = self.connection.open_logs().read_excerpt(id, instance)
+        excerpt = open_logs(self.connection).read_excerpt(id, instance)
         self.emit(CrashOutput(id=id, excerpt=excerpt))
         return excerpt

@@ -105,17 +105,13 @@ def test_exec_needs_ssh_only_for_docker_tasks_of_other_agents(monkeypatch):
     app = SimpleNamespace(id="/web", instances=[instance], instance=lambda name: instance)
     monkeypatch.setattr(app_exec, "find_app_or_pod", lambda *_: None)
     monkeypatch.setattr(app_exec.specs, "state_of", lambda *_: app)
+    monkeypatch.setattr(app_exec, "make_agent_client_factory", lambda *_: object)
 
     def entered(distribution, container_type):
         task = {"id": "web.1", "state": "TASK_RUNNING", "container": {"type": container_type}}
         state = {"frameworks": [{"executors": [{"container": "c1", "tasks": [task]}]}]}
         monkeypatch.setattr(TaskAgent, "_fetch_state", lambda agent: state)
-        connection = SimpleNamespace(
-            cluster=cluster_with(distribution),
-            marathon=None,
-            format_command=str,
-            make_agent_client_factory=lambda *_: object,
-        )
+        connection = SimpleNamespace(cluster=cluster_with(distribution), marathon=None, format_command=str)
         return type(app_exec.find_exec_target(connection, "web", instance="h1", container=None, agent_user=None).open())
 
     assert entered("bundled", "DOCKER") == entered(Clusterd(), "MESOS") == TaskSession
