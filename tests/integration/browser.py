@@ -38,7 +38,9 @@ class PasswordPrompt:
         self._session = page.context.new_cdp_session(page)
         self._session.on("Fetch.requestPaused", self._resume)
         self._session.on("Fetch.authRequired", self._answer)
-        self._session.send("Fetch.enable", {"handleAuthRequests": True})
+        # Each request that matches has to wait for the test, so scripts and styles are left out.
+        patterns = [{"resourceType": kind} for kind in ("Document", "XHR", "Fetch")]
+        self._session.send("Fetch.enable", {"handleAuthRequests": True, "patterns": patterns})
 
     def _resume(self, event: dict[str, Any]) -> None:
         with suppress(Error):  # the page may have aborted the request

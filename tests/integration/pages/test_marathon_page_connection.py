@@ -125,7 +125,9 @@ def two_marathons(programs: Programs, zookeeper: ZooKeeper) -> Iterator[tuple[Ma
     try:
         for each in (leader, other):
             each.start("--http_credentials", "ops:secret")
-            each.until(lambda each=each: each.get("/v2/apps", Authorization=BASIC).status == 200)
+            # The first one to start is elected, and the second is started only then.
+            leader.until(lambda: leader.get("/v2/apps", Authorization=BASIC).status == 200)
+        other.until(lambda: other.get("/v2/apps", Authorization=BASIC).status == 200)
         yield leader, other
     finally:
         leader.kill()

@@ -36,7 +36,7 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
     """
     passwords = _read_passwords(flags)
     logins = Logins(flags.logins, passwords) if flags.logins or passwords else None
-    challenge = {hdrs.WWW_AUTHENTICATE: f'Basic realm="{flags.http_realm}"'}
+    challenge: dict[str, str] = {hdrs.WWW_AUTHENTICATE: f'Basic realm="{flags.http_realm}"'}
 
     @web.middleware
     async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:
