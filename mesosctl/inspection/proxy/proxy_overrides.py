@@ -162,6 +162,8 @@ def _find_in_environments(proxy: Proxy, answer: PrintedValues, explained_values:
     """Return the variables that differ from mesosctl's, except for the values that have already been found in files."""
     findings: dict[str, Finding] = {}
     for kind, place, name, value in _parse_variables(answer):
+        if any(edits.is_same_address(value, known) for known in explained_values):
+            continue
         if _is_public_address(proxy, kind, name, value):
             continue
 

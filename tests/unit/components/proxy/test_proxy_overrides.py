@@ -344,6 +344,15 @@ def test_a_login_may_add_exceptions_but_not_lose_ours(value, missing):
     assert proxy_overrides.list_added_exceptions(answer) == {"nexus"}
 
 
+def test_an_old_proxy_in_a_file_is_not_reported_again_for_the_shell_that_reads_it(tree):
+    tree.write("/etc/environment", f"http_proxy={OLD}\n")
+    answer = tree.search(CLUSTER)
+    answer.add_line(f"- environment login {b64encode(f'http_proxy={OLD}'.encode()).decode()}")
+
+    findings = proxy_overrides.parse_findings(CLUSTER, HOST, answer)
+    assert [finding.override.path for finding in findings] == ["/etc/environment"]
+
+
 def test_maven_settings_in_gbk_are_merged():
     ours = "<proxy><id>mesosctl-http</id></proxy>"
     proxies = f"<proxies><proxy><id>代理</id><host>old</host></proxy>{ours}</proxies>"
