@@ -249,6 +249,7 @@ def test_a_directory_that_is_cut_says_so(page: Page, task: Task) -> None:
     expect(page.locator("main")).to_contain_text("10,005 entries. The list and its filter cover only the first 10,000")
 
 
+@pytest.mark.slow
 def test_a_pod_has_a_row_for_its_executor_and_a_sandbox_for_each_container(
     page: Page, programs: Programs, marathon: Marathon, task: Task
 ) -> None:
@@ -259,6 +260,11 @@ def test_a_pod_has_a_row_for_its_executor_and_a_sandbox_for_each_container(
     page.goto(f"http://127.0.0.1:{programs.agent_port}/")
     rows = page.get_by_role("region", name="tasks").locator("tbody tr")
     expect(rows.filter(has_text="(executor)").locator("td.number")).to_have_text(["0.07", "40 MiB"])
-    rows.filter(has_text="talker").get_by_role("link", name="Sandbox of").click()
-    page.get_by_role("link", name="stdout", exact=True).click()
-    expect(log(page)).to_have_text("hi")
+
+    master = f"http://127.0.0.1:{programs.master_port}/#/tasks"
+    for url in (page.url, master, f"http://127.0.0.1:{marathon.port}/ui/#/pods/%2Fpod"):
+        page.goto(url)
+        link = page.locator("tr", has_text="talker").get_by_role("link", name="Sandbox of")
+        page.goto(link.evaluate("link => link.href"))
+        page.locator('a[href*="%2Ftasks%2F"]').filter(has_text="stdout").click()
+        expect(log(page)).to_have_text("hi")

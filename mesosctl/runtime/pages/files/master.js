@@ -8,7 +8,7 @@ import { MESOSCTL_VERSION } from "./version.js";
 
 const to = (path, ...parts) => `#${path}${parts.map((part) => `/${encodeURIComponent(part)}`).join("")}`;
 const agentFiles = (id) => `page/agents/${encodeURIComponent(id)}/files`;
-const sandbox = (agent, path) => `${to("/sandbox", agent)}?${new URLSearchParams({ path })}`;
+const sandbox = (agent, path, task) => `${to("/sandbox", agent)}?${new URLSearchParams({ path, ...(task && { task }) })}`;
 const latest = (framework, executor) => `/frameworks/${framework}/executors/${executor}/runs/latest`;
 
 const agentLink = (names, id) => h("a", { href: to("/agents", id) }, names.get(id) ?? id);
@@ -109,7 +109,7 @@ function taskTable(app, tasks, { agents, frameworks }, empty) {
     ["CPUs", (task) => number(task.resources.cpus), "number", (task) => task.resources.cpus],
     ["Memory", (task) => megabytes(task.resources.mem), "number", (task) => task.resources.mem],
     ["Since", (task) => ago(last(task).timestamp)],
-    ["", (task) => h("a", { href: sandbox(task.slave_id, latest(task.framework_id, task.executor_id || task.id)), "aria-label": `Sandbox of ${task.id}` }, "Sandbox")],
+    ["", (task) => h("a", { href: sandbox(task.slave_id, latest(task.framework_id, task.executor_id || task.id), task.executor_id && task.id), "aria-label": `Sandbox of ${task.id}` }, "Sandbox")],
   ], tasks, { text: (task) => `${task.id} ${task.name} ${task.state} ${hosts.get(task.slave_id)} ${owners.get(task.framework_id)}`, empty });
 }
 
@@ -298,11 +298,11 @@ const roles = {
 
 /** Addresses of executors and their files in Apache Mesos' page, which frameworks link to. `file` opens that file. */
 const executor = {
-  load(app, agent, framework, id) {
+  load(app, agent, framework, id, task) {
     const file = app.parameters.get("file");
     const root = latest(framework, id);
     const rest = file ? `&${new URLSearchParams({ root, file: 1 })}` : "";
-    location.replace(`${sandbox(agent, file ? `${root}/${file}` : root)}${rest}`);
+    location.replace(`${sandbox(agent, file ? `${root}/${file}` : root, task)}${rest}`);
   },
 };
 
@@ -345,7 +345,8 @@ const app = new App([
   ["/(?:agents|slaves)", agents],
   ["/(?:agents|slaves)/([^/]+)(?:/frameworks/[^/]+)?", agent],
   ["/agents/([^/]+)/log", filesView(agentFiles, () => "Agent log")],
-  ["/(?:agents|slaves)/([^/]+)/frameworks/([^/]+)/executors/([^/]+)(?:(?:/tasks/[^/]+)?/browse)?", executor],
+  ["/(?:agents|slaves)/([^/]+)/frameworks/([^/]+)/executors/([^/]+)/tasks/([^/]+)/browse", executor],
+  ["/(?:agents|slaves)/([^/]+)/frameworks/([^/]+)/executors/([^/]+)(?:/browse)?", executor],
   ["/(?:agents|slaves)/([^/]+)/browse", filesView(agentFiles, () => "Sandbox")],
   ["/sandbox/([^/]+)", filesView(agentFiles, () => "Sandbox")],
   ["/frameworks", frameworks],

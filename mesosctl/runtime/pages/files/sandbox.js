@@ -11,7 +11,8 @@ const name = (path) => path.replace(/\/+$/, "").split("/").pop();
 
 /**
  * A view of the files below `base(…groups)`, the address of `/files` on the page's server. The parameter `path` names the
- * directory or file, `root` where the way up ends, `file` that it is a file.
+ * directory or file, `root` where the way up ends, `file` that it is a file. With `task`, the view moves on to that
+ * task's own sandbox, if the executor's sandbox at `path` has one.
  */
 export function filesView(base, title) {
   return {
@@ -21,7 +22,10 @@ export function filesView(base, title) {
       if (app.parameters.has("file")) return { path, file: true };
       const response = await request(base(...groups), "browse", { path });
       const total = response.headers.get("Content-Range")?.split("/")[1];
-      return { path, entries: await response.json(), total };
+      const entries = await response.json();
+      const own = await findTaskSandbox(base(...groups), entries, app.parameters.get("task"));
+      if (own) location.replace(link(app, own, false));
+      return { path, entries, total };
     },
     draw(app, data, ...groups) {
       const head = h("h2", {}, title(...groups));
@@ -47,6 +51,13 @@ async function request(base, action, query, headers = {}) {
   if (response.ok) return response;
   const message = (await response.text()).trim() || explainStatus(response.status, query.path);
   throw Object.assign(new Error(message), { status: response.status });
+}
+
+/** Returns the path of a task's folder, given the entries of its executor's sandbox. Only a pod's tasks have one. */
+async function findTaskSandbox(base, entries, task) {
+  const folder = task && entries.find((entry) => name(entry.path) === "tasks");
+  const sandboxes = folder ? await (await request(base, "browse", { path: folder.path })).json() : [];
+  return sandboxes.find((entry) => name(entry.path) === task)?.path;
 }
 
 function explainStatus(status, path) {

@@ -90,10 +90,10 @@ export function masterLink(info, parts, text, label = null) {
   return outward(`${master.replace(/\/+$/, "")}/#/${parts.map(encodeURIComponent).join("/")}`, text, label);
 }
 
-/** Links to the logs of a task, and to its executor's sandbox. */
+/** Links to the logs of a task, and to its sandbox. */
 export const taskLinks = (subject, agent, executor, task) => h("span", { class: "links" },
   h("a", { href: linkTo(subject, "logs", { instance: task }), "aria-label": `Logs of ${task}` }, "Logs"),
-  masterLink(subject.info, ["agents", agent, "frameworks", subject.info.frameworkId, "executors", executor, "browse"], "Sandbox", `Sandbox of ${task}`));
+  masterLink(subject.info, ["agents", agent, "frameworks", subject.info.frameworkId, "executors", executor, ...(subject.kind === "pod" ? ["tasks", task] : []), "browse"], "Sandbox", `Sandbox of ${task}`));
 
 /** Whether the name of a port suggests HTTP. */
 export const isHttpName = (text) => /^(http|web|ui|api)(?!s)/.test(text ?? "");
