@@ -1,6 +1,7 @@
 """The pages of a master and an agent in Debian's Chromium, over a real master and agent."""
 
 import re
+import signal
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -282,3 +283,14 @@ def test_links_into_apaches_page_lead_to_the_sandbox(page: Page, programs: Progr
     executor = f"#/slaves/{agent}/frameworks/{framework}/executors/{quote(TASK)}{rest}"
     page.goto(f"http://127.0.0.1:{programs.master_port}/{executor}")
     expect(page.get_by_role("link", name="stdout", exact=True)).to_be_visible()
+
+
+def test_a_deactivated_agent_that_stops_is_disconnected(page: Page, programs: Programs) -> None:
+    """This test comes last, because it stops the agent."""
+    agent_id = {"value": programs.state()["slaves"][0]["id"]}
+    call = {"type": "DEACTIVATE_AGENT", "deactivate_agent": {"agent_id": agent_id}}
+    assert page.request.post(urljoin(page.url, "/api/v1"), data=call).ok
+    go_to(page, "Agents")
+    expect(page.locator("td[data-title=State]")).to_have_text("deactivated")
+    programs.kill("agent", signal.SIGTERM)
+    expect(page.locator("td[data-title=State]")).to_have_text("disconnected")

@@ -30,6 +30,7 @@ class _ListedAgent(msgspec.Struct):
     hostname: str
     active: bool
     deactivated: bool = False
+    disconnected: bool = False
 
 
 class _AgentList(msgspec.Struct):
@@ -50,11 +51,11 @@ async def find_disconnected_agents(
     except (aiohttp.ClientError, OSError, msgspec.MsgspecError):
         return []
 
-    # An agent that an operator has deactivated is not `active` either, whether or not it is connected.
+    # An agent that an operator has deactivated is never `active`, so the bundled master adds `disconnected`.
     agents = {
         agent.id: DisconnectedAgent(agent.id, agent.hostname)
         for agent in listed
-        if not agent.active and not agent.deactivated
+        if agent.disconnected or not (agent.active or agent.deactivated)
     }
     if not agents:
         return []

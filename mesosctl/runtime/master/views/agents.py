@@ -45,6 +45,9 @@ def make_agent_view(agent: RegisteredAgent) -> Json:
 
     if agent.drain:
         view["drain_info"] = agent.drain
+    if agent.restriction and not agent.connected:
+        # A deactivated agent is never `active`, so that field cannot show that it has disconnected too.
+        view["disconnected"] = True
     if agent.drain_started:
         view["estimated_drain_start_time_seconds"] = agent.drain_started
     return view

@@ -15,7 +15,7 @@ const agentLink = (names, id) => h("a", { href: to("/agents", id) }, names.get(i
 const frameworkLink = (id, name) => h("a", { href: to("/frameworks", id) }, name || id);
 
 function agentState(agent) {
-  if (!agent.active && !agent.deactivated) return state("disconnected");
+  if (agent.disconnected || (!agent.active && !agent.deactivated)) return state("disconnected");
   if (agent.drain_info) return state(agent.drain_info.state ?? "draining");
   return state(agent.deactivated ? "deactivated" : "active");
 }
