@@ -60,7 +60,7 @@ def render_overview(kind):
         entry = collect_entries(kind)[path]
         unit = f" Unit: {entry.unit}." if entry.unit else ""
         contents = f" It has {', '.join(names)}." if names else ""
-        default = "required" if entry.is_required else entry.default and f"`{entry.default}`"
+        default = "required" if entry.is_required else entry.default_in_words
         rows.append((f"`{format_path(path)}`", default, get_first_sentence(entry.meaning) + unit + contents))
     yield format_table(("field", "default", "meaning"), rows)
 
