@@ -13,8 +13,8 @@ _NAME_WIDTH = 70
 
 
 def format_table(costs: Costs) -> str:
-    columns = f"{'client':>8}{'servers':>8}{'MB':>6}"
-    lines = [f"{'CPU ms and peak memory':{_NAME_WIDTH}}{'usual size':>22}{'ten times that':>22}"]
+    columns = f"{'client':>8}{'servers':>10}{'MB':>6}"
+    lines = [f"{'CPU ms and peak memory':{_NAME_WIDTH}}{'usual size':>24}{'ten times that':>24}"]
     lines.append(f"{'':{_NAME_WIDTH}}{columns}{columns}{'growth':>8}")
 
     growths = _compute_growths(costs)
@@ -53,4 +53,4 @@ def _compute_growth(usual: Cost, large: Cost) -> float:
 
 
 def _format_cost(cost: Cost) -> str:
-    return f"{cost.client * 1000:8.0f}{cost.servers * 1000:8.1f}{cost.megabytes:6.0f}"
+    return f"{cost.client * 1000:8.0f}{cost.servers * 1000:10.1f}{cost.megabytes:6.0f}"
