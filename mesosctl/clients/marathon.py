@@ -40,6 +40,7 @@ from mesosctl.shared.marathon_model.answers.origin import BUILDREF, RELEASE_HEAD
 from mesosctl.shared.marathon_model.answers.ports import InstanceAvailability, TaskListener
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.http.client import HttpAnswer, HttpClient
@@ -502,11 +503,6 @@ class MarathonClient:
         if isinstance(error_to_raise, TransportError) and error_to_raise.cause == "refused" and len(self._servers) > 1:
             error_to_raise.fix = "no other Marathon responds either; `mesosctl status` shows what is running"
         raise error_to_raise
-
-
-def absolute(id: str) -> str:
-    """Return an app's id with a leading slash and without a trailing one."""
-    return "/" + id.strip("/")
 
 
 def _format_flags(flags: _Flags) -> dict[str, str]:

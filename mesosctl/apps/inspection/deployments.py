@@ -9,10 +9,11 @@ from collections.abc import Collection, Iterable
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import LOCKED_FIX, Locked
-from mesosctl.clients.marathon import Deployment, MarathonClient, absolute
+from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import RefusedError
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import list_some
 lazy from mesosctl.apps.inspection.waiting import fetch_app_states

@@ -12,11 +12,11 @@ from mesosctl.apps.inspection.lookup import find_app_or_pod, suggest_ids_if_not_
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Document, Spec
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import absolute
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE
 from mesosctl.shared.marathon_model.answers.diagnosis import ReplacedTask
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.frozen import frozen
 
 

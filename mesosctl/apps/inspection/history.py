@@ -18,12 +18,13 @@ from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.clients import specs
 from mesosctl.clients.answers import AppOrPod, EventAnswer, Spec, Verbatim
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import MarathonClient, absolute
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.shared.marathon_model import ModelError, parse_app
 from mesosctl.shared.marathon_model.answers.diagnosis import ReleaseState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.shared.marathon_model.consequences import describe_lifted_restrictions
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.frozen import frozen
 
 CHANGES = ("created", "changed", "scaled", "restarted", "rolled-back")

@@ -21,9 +21,9 @@ from mesosctl.apps.inspection.lookup import suggest_ids_if_not_found
 from mesosctl.apps.inspection.single_task_logs import SingleTaskLogs
 from mesosctl.clients.log_reader import MIN_PAGE_BYTES, LogReader, LogText
 from mesosctl.clients.log_spool import PageSpool
-from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.log_pages import MAX_PAGE_BYTES, MICROSECONDS, STREAMS, Mark
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.frozen import frozen
 from mesosctl.support.refused_logins import raise_if_refused
 from mesosctl.support.threads import map_concurrently

@@ -9,8 +9,8 @@ from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.clients import specs
 from mesosctl.clients.answers import AppOrPod
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.spelling import find_near_names
 
 _MAX_SUGGESTED = 5

@@ -14,12 +14,13 @@ from typing import Any
 
 from mesosctl.apps.inspection.connection import ClusterConnection
 from mesosctl.clients import statistics
-from mesosctl.clients.marathon import MarathonClient, absolute
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import Agent, AgentUse, ContainerUse, HostAmount, Master, MasterTask, is_agent_of_host
 from mesosctl.clients.state import Instance, build_states
 from mesosctl.clients.volumes import Connect
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import DeclaredCluster, Role
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.text import host_list
 
 RESOURCES = ("cpus", "mem", "disk")

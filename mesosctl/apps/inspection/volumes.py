@@ -8,12 +8,12 @@ from collections.abc import Sequence
 from enum import StrEnum
 
 from mesosctl.apps.inspection.connection import ClusterConnection
-from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
 from mesosctl.shared.marathon_model.answers.residents import MoveStage
+from mesosctl.support.app_ids import absolute
 
 
 class Spare(StrEnum):

@@ -16,11 +16,11 @@ from mesosctl.apps.operations.tracking import DeploymentTracker, WaitOptions
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import absolute
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import is_below
 from mesosctl.shared.marathon_model.answers.verdict import Change
 from mesosctl.shared.marathon_model.job import job_path
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.frozen import frozen
 
 

@@ -24,10 +24,11 @@ from mesosctl.apps.operations.tracking import DeploymentTracker, WaitOptions
 from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import Deployment, MarathonClient, absolute
+from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.release import StartupCheck
 from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.frozen import frozen
 
 

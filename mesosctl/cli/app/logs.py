@@ -17,9 +17,9 @@ from mesosctl.apps.inspection.lookup import find_app_or_pod
 from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.log_options import since_option, timestamps_option, until_option
 from mesosctl.cli.screen import echo, echo_task_output
-from mesosctl.clients.marathon import absolute
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.shared.log_pages import STREAMS
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.snippets import format_snippet
 from mesosctl.support.text import printable
 

@@ -41,7 +41,6 @@ from mesosctl.cli.workloads.volume_views import (
     VolumeImportView,
     VolumeRestoreView,
 )
-from mesosctl.clients.marathon import absolute
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.operations.storage.lost_volumes import StartEmpty
 from mesosctl.operations.storage.volume_file import TarSource, TarTarget
@@ -56,6 +55,7 @@ from mesosctl.operations.storage.volumes import (
     require_all_agents_answered,
 )
 from mesosctl.shared.durations import format_duration
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.text import host_list, printable
 from mesosctl.transport.http import server_time
 lazy from mesosctl.clients.trash import DeletedEntry, StoredVolume

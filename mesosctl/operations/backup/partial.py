@@ -8,12 +8,12 @@ volumes out, and is called "partial". A `Gap` is the reason why one instance was
 from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
 
-from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.backup.contents import Data, UnsavedInstance
 from mesosctl.operations.backup.instances import find_apps_awaiting_restore
 from mesosctl.operations.backup.saving import BackupWritten
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, advise_finishing_restore
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.text import host_list, list_some
 
 

@@ -14,13 +14,13 @@ import msgspec
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
-from mesosctl.clients.marathon import absolute
 from mesosctl.errors import RefusedError
 from mesosctl.operations.backup import instances, trees
 from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.volumes import is_selected
 from mesosctl.shared.marathon_model import App, Pod, RunSpec, app_json, pod_json
 from mesosctl.shared.marathon_model.stated_strategy import has_explicit_strategy
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.text import list_some
 
 GROUP_KEY_PREFIX = "group:"

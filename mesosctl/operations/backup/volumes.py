@@ -14,7 +14,6 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from mesosctl.clients.errors import Unavailable
-from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
@@ -41,6 +40,7 @@ from mesosctl.operations.storage.volume_users import NO_STOP, UNFINISHED_RESTORE
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.polling import retry
 from mesosctl.support.text import list_some
 from mesosctl.transport import TransportError

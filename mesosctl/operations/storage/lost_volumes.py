@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from mesosctl.apps.operations.volume_plan import VolumePlan, is_on
-from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents, select_bound_to
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
@@ -19,6 +18,7 @@ from mesosctl.operations.storage.volume_users import VolumeUsers
 from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import list_some, plural
 from mesosctl.tasks.mesos.package import find_runtime_version

@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from mesosctl.clients.answers import Spec
-from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents, is_stopped_with_volumes
 from mesosctl.clients.specs import definition_of, has_volumes, is_pod
 from mesosctl.clients.trash import Holdings, StoredVolume
@@ -44,6 +43,7 @@ from mesosctl.shared.marathon_model import parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.residents import LOST_VOLUME_HOLD, Resident
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes
 from mesosctl.shared.marathon_model.volume_names import volume_name_for
+from mesosctl.support.app_ids import absolute
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
@@ -26,6 +25,7 @@ from mesosctl.operations.storage.fill_progress import FillProgress
 from mesosctl.problems.refusals import refuse
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.support.app_ids import absolute
 from mesosctl.support.text import host_list, plural
 
 _LIST_TRASH_ADVICE = "mesosctl volume list shows the trash"
