@@ -210,6 +210,7 @@ def test_a_job_s_log_quotes_stderr_and_moves_to_the_next_run(page: Page, maratho
     page.goto(f"http://127.0.0.1:{marathon.port}/ui/#/jobs/report/logs")
     expect(log(page)).to_have_text(f"starting {first}")
     expect(page.get_by_text("stderr ends with: ERROR: database refused")).to_be_visible()
+    expect(page.get_by_text("This run has failed")).to_contain_text("3")
 
     button(page, "Run now: report").click()
     button(dialog(page), "Run").click()

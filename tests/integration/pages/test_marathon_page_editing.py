@@ -138,6 +138,7 @@ def test_a_group_is_created_filled_scaled_and_destroyed(page: Page, marathon: Ma
     dialog(page).get_by_label("type /team").fill("/team")
     button(dialog(page), "Destroy").click()
     expect(dialog(page).get_by_role("alert")).to_contain_text("/team/late")
+    expect(dialog(page)).to_contain_text("the 3 apps and pods in it")
     assert "/team/late" in list_counts()
     button(dialog(page), "Destroy").click()
     expect(page.get_by_role("heading", name="Applications")).to_be_visible()
@@ -187,6 +188,20 @@ def test_a_save_whose_answer_was_lost_is_not_made_twice(page: Page, marathon: Ma
     button(dialog(page), "Deploy the change").click()
     expect(said(page).or_(notice(page)).filter(visible=True)).to_have_text("/lost already has this definition.")
     assert stored(marathon, "/lost") == saved
+
+
+def test_an_edit_of_a_destroyed_app_says_how_to_go_on(page: Page, marathon: Marathon) -> None:
+    post(marathon, "/doomed", instances=0, portDefinitions=[HOST_PORT])
+    marathon.until_deployed()
+    show(page, "/doomed")
+    button(page, "Edit").click()
+    button(dialog(page), "Add health check").click()
+    assert marathon.request("DELETE", "/v2/apps/doomed").status == 200
+    marathon.until_deployed()
+
+    button(dialog(page), "Review the change").click()
+    expect(dialog(page).get_by_role("alert")).to_contain_text("Someone else has destroyed /doomed")
+    assert marathon.get("/v2/apps/doomed").status == 404
 
 
 def test_the_review_states_what_is_not_rolled_back(page: Page, marathon: Marathon) -> None:

@@ -248,11 +248,12 @@ export function scaleGroup(app, id) {
 
 /** `members` are the ids of the apps and pods that the user has seen in the group. */
 export function destroyGroup(app, id, members) {
-  const count = members.length;
   const known = new Set(members);
+  const describe = () => (known.size ? `Stops and removes the ${known.size === 1 ? "app or pod" : `${number(known.size)} apps and pods`} in it. This cannot be undone.` : "The group is empty.");
+  const text = new Text(describe());
   ask({
     title: `Destroy the group ${id}?`,
-    text: count ? `Stops and removes the ${count === 1 ? "app or pod" : `${number(count)} apps and pods`} in it. This cannot be undone.` : "The group is empty.",
+    text,
     label: "Destroy",
     kind: "danger",
     typed: id,
@@ -260,6 +261,7 @@ export function destroyGroup(app, id, members) {
       const { diagnoses } = await read("v2/diagnoses");
       const added = diagnoses.map((each) => each.id).filter((each) => below(id, each) && !known.has(each));
       for (const each of added) known.add(each);
+      text.data = describe();
       if (added.length) throw new Error(`Someone else has added ${added.join(", ")} to this group. Confirm again to destroy that too.`);
 
       await change("DELETE", `v2/groups${id}`, { force });

@@ -6,6 +6,7 @@ import { definition } from "./definition.js";
 import { merge } from "./merge.js";
 import { moment } from "./parts.js";
 
+const NOT_FOUND = 404;
 const OUTDATED = 412;
 
 /** The version of an app or a pod that a dialog's change is based on. The dialog must show `notice`. */
@@ -22,7 +23,10 @@ export class Basis {
 
   /** Moves on to the current version, and returns whether that is another one. */
   async refresh() {
-    const answer = await read(this.path);
+    const answer = await read(this.path).catch((error) => {
+      if (error.status !== NOT_FOUND) throw error;
+      throw new Error(`Someone else has destroyed ${this.spec.id}, so nothing was changed. To get it back, create it again. An open editor still has its JSON.`);
+    });
     const seen = this.spec;
     this.spec = answer.app ?? answer;
     return this.spec.version !== seen.version;

@@ -192,6 +192,9 @@ export const job = {
 };
 
 export const jobLogs = {
-  load: (app, id) => read("v2/logs/sources", { id: `job:${id}` }),
-  draw: (app, { sources }, id) => [heading(app, { id }, "Logs"), logViewer(app, { id: `job:${id}`, sources, diagnosis: {} })],
+  load: (app, id) => Promise.all([read("v2/logs/sources", { id: `job:${id}` }), read(path(id), { embed: "history" })]),
+  draw: (app, [{ sources }, { history }], id) => [
+    heading(app, { id }, "Logs"),
+    logViewer(app, { id: `job:${id}`, sources, diagnosis: {}, failedRuns: history?.failedFinishedRuns }),
+  ],
 };

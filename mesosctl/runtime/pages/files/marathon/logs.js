@@ -25,10 +25,11 @@ class TaskLogs {
     this.list = h("select", { "aria-label": "Instance", change: () => this.chooseTask(this.list.value) });
     this.files = FILES.map((name) => h("button", { type: "button", click: () => this.chooseFile(name) }, name));
     this.taskNotice = h("p", { class: "notice", "aria-live": "polite" });
+    this.failureNotice = h("p", { class: "notice" });
     this.fileNotice = h("p", { class: "notice" });
     this.viewer = new Viewer({
       choices: [this.list, h("span", { class: "switch", role: "group", "aria-label": "File" }, this.files)],
-      notices: [this.taskNotice, this.fileNotice],
+      notices: [this.taskNotice, this.failureNotice, this.fileNotice],
     });
   }
 
@@ -93,7 +94,7 @@ class TaskLogs {
   }
 
   /** Moves on to a newer task, or offers to. The output of a crash, and a task that the user has chosen, stay. */
-  update(sources, isFailing) {
+  update(sources, isFailing, failedRuns) {
     let successor = this.findSuccessor(sources);
     const hasEnded = !sources.some((source) => source.taskId === this.task && !source.ended);
     if (successor && hasEnded && !isFailing && !this.app.parameters.has("instance") && this.viewer.isIdle) {
@@ -101,6 +102,9 @@ class TaskLogs {
       this.source = this.movedTo = successor;
       successor = null;
     }
+
+    const failed = failedRuns.find((run) => run.tasks.includes(this.task));
+    this.failureNotice.textContent = failed ? `This run has failed: ${failed.message}` : "";
 
     const key = JSON.stringify([sources, this.task]);
     if (key === this.drawn) return;
@@ -125,7 +129,7 @@ class TaskLogs {
       const show = h("button", { type: "button", click: () => this.chooseTask(successor.taskId) }, `Show the newer ${noun}`);
       this.taskNotice.append(h("span", {}, `There is a newer ${noun}: ${describeSource(successor)}.`), show);
     } else if (this.movedTo) {
-      this.taskNotice.append(`This is a new ${noun}, from ${moment(this.movedTo.stagedAt)}. The list also has the one that ended.`);
+      this.taskNotice.append(`This is a new ${noun}, from ${moment(this.movedTo.stagedAt)}. The list also has the earlier one.`);
     }
   }
 }
@@ -133,7 +137,7 @@ class TaskLogs {
 let logs = null;
 
 /** Opens the task that the address names, else the one that crashed last, else the first one. */
-export function logViewer(app, { id, sources, diagnosis: { failing } }) {
+export function logViewer(app, { id, sources, diagnosis: { failing }, failedRuns = [] }) {
   if (!logs) {
     const task = app.parameters.get("instance") ?? failing?.taskId ?? sources[0]?.taskId;
     if (!task) return h("p", { class: "empty" }, "There are no logs, because no instance has run recently.");
@@ -144,6 +148,6 @@ export function logViewer(app, { id, sources, diagnosis: { failing } }) {
       logs = null;
     };
   }
-  logs.update(sources, Boolean(failing));
+  logs.update(sources, Boolean(failing), failedRuns);
   return logs.viewer.root;
 }
