@@ -13,6 +13,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.applied_settings import AppliedValue, SettingChange, SettingsByScope
 from mesosctl.model.host import HOST
 from mesosctl.model.mesos import MesosAgent
+from mesosctl.model.old_defaults import list_later_changes
 from mesosctl.settings.fields import Key
 from mesosctl.settings.hidden_values import hide_secrets
 from mesosctl.settings.section import Section
@@ -62,6 +63,9 @@ _LOCAL_KEYS = ("defaults", "bundle", "time.max_skew", "mesos.tls.certificate", "
 """The keys that matter only on the control machine."""
 _MERGED_KEYS = ("mesos.agent.", "docker.settings", "packages")
 """The beginnings of the keys that a host can override."""
+_OPENS_UNLABELLED_APPS = "ingress.internal_networks"
+"""The key whose line has an effect even if it has the default value."""
+_CLOSED_APPS = "Apps without HAPROXY_ labels will admit only the cluster's hosts."
 _REPLACED_SECRET = "Whatever depends on the old value may stop working."
 
 
@@ -115,8 +119,9 @@ def _index_values(cluster: Cluster, settings: Iterable[EffectiveSetting]) -> dic
     values = {}
     for item in settings:
         value = _omit_folders(item.key, item.value)
-        if value not in (_get_default(item.key), {}):
-            values[item.key] = AppliedValue(value, item.key in cluster.origins.stated, item.digest)
+        is_stated = item.key in cluster.origins.stated
+        if value not in (_get_default(item.key), {}) or (is_stated and item.key == _OPENS_UNLABELLED_APPS):
+            values[item.key] = AppliedValue(value, is_stated, item.digest)
     return values
 
 
@@ -134,7 +139,7 @@ def compare_settings(
     """Return the differences between the hosts' settings, with the roles first. Equal hosts share an item."""
     groups: dict[str, SettingChange] = {}
     for name, scopes in new.items():
-        for change in _compare_host(old[name], scopes, cluster.origins.stated):
+        for change in _compare_host(_add_former_defaults(cluster, old[name]), scopes, cluster.origins.stated):
             change = groups.setdefault(identity := json.dumps([change.key, change.old, change.new]), change)
             groups[identity] = replace(change, hosts=(*change.hosts, name))
 
@@ -145,6 +150,18 @@ def compare_settings(
     return [replace(change, is_everywhere=len(change.hosts) == count_concerned(change.key)) for change in changes]
 
 
+def _add_former_defaults(cluster: Cluster, stored: SettingsByScope) -> SettingsByScope:
+    """Return a host's stored settings with the values that 0.12.0 left out, because they were its defaults."""
+    if not (cluster.record and cluster.record.revision) or cluster.record.taken_defaults:
+        return stored
+
+    completed = {scope: dict(values) for scope, values in stored.items()}
+    for old in list_later_changes():
+        if old.concerns(cluster) and isinstance(old.value, str):
+            completed.get(_find_scope(old.key), {}).setdefault(old.key, AppliedValue(old.value, False))
+    return completed
+
+
 def _compare_host(old: SettingsByScope, new: SettingsByScope, stated: Collection[str]) -> Iterator[SettingChange]:
     for scope in old.keys() & new.keys():
         for key in (old[scope].keys() | new[scope].keys()).difference(_LOCAL_KEYS):
@@ -152,7 +169,9 @@ def _compare_host(old: SettingsByScope, new: SettingsByScope, stated: Collection
             before, after = old[scope].get(key, unset), new[scope].get(key, unset)
             # An earlier release may have stored a part of the value that is hidden today.
             old_value = before.value if before.value == after.value else hide_secrets(key, before.value)
-            if old_value != after.value:
+            if key == _OPENS_UNLABELLED_APPS and before.is_stated and key not in stated:
+                after, caution = AppliedValue(None, False), _CLOSED_APPS
+            elif old_value != after.value:
                 caution = _find_caution(key, old_value, after.value)
             elif after.hides_change_from(before):
                 # A secret that is replaced is also removed.

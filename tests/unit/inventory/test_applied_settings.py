@@ -1,5 +1,6 @@
 """The lists of settings hide secrets at any depth, and a change gets the caution that its key declares."""
 
+import json
 import re
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from mesosctl.inventory.masked_line import MaskedLine
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model.applied_settings import AppliedValue, parse_applied_settings
 from mesosctl.tasks import COMPONENT_NAMES
+from mesosctl.tasks.sections.ingress import PRIVATE_NETWORKS
 from tests.helpers.toolkit.without_defaults import turn_off_defaults
 
 HOSTS = {"name": "c", "hosts": {"h": {"roles": ["zookeeper", "master", "marathon", "agent", "ingress", "monitoring"]}}}
@@ -150,3 +152,13 @@ def test_a_first_credential_for_agents_has_a_caution(cli):
     text = "mesos: {authentication: {credentials: {a: password, o: password}, frameworks: false, agents: null}}"
     [change] = compare(text, text.replace("null", "a"))
     assert "locked out" in change.caution
+
+
+def test_deleting_the_line_that_opens_apps_without_labels_is_listed():
+    without_line = "ingresses: [h]\n"
+    with_default = f"{without_line}ingress: {{internal_networks: {json.dumps(PRIVATE_NETWORKS)}}}"
+
+    (change,) = compare(with_default, without_line)
+    assert (change.key, change.is_line_gone) == ("ingress.internal_networks", True)
+    assert "only the cluster's hosts" in change.caution
+    assert compare(with_default, with_default) == []

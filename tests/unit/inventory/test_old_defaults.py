@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from mesosctl.facts.mesos import ServiceConfiguration
+from mesosctl.inventory import applied
 from mesosctl.inventory.defaults import DEFAULTS
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.old_inventories import describe_edits_for_rollback, with_old_values
@@ -309,7 +310,36 @@ def test_a_later_change_is_refused_once(team, replace_default, line, options):
 
     team.anna.check_out(LISTS + line)
     team.anna.run(f"bootstrap -y {options}")
+    team.ben.check_out(LISTS + line)
     team.ben.run("bootstrap -y")
+
+
+def test_a_line_that_was_deleted_for_a_rollback_is_asked_for_again(team, replace_default):
+    team.check_out(LISTS)
+    team.anna.run("bootstrap -y")
+    replace_default()
+    team.anna.check_out(LISTS + "tasks: {process_limit: null}\n")
+    team.anna.run("bootstrap -y")
+
+    team.anna.check_out(LISTS)
+    assert "tasks: process_limit: null # no limit" in team.anna.run("bootstrap -y", 4).text
+    team.anna.run("bootstrap -y --accept old-defaults")
+    team.anna.run("plan")
+
+
+@pytest.mark.parametrize(("audience", "changes"), [("everyone", []), ("users", [("everyone", "users")])])
+def test_the_plan_of_an_upgrade_starts_from_the_former_default(team, monkeypatch, audience, changes):
+    monkeypatch.setenv("PASSWORD", "a password")
+    proxy = "proxy: {http: 'http://proxy:3128', username: anna, password: env:PASSWORD, credentials_for: %s}\n"
+
+    def load(audience):
+        team.check_out(LISTS + proxy % audience)
+        cluster = replace(resolve(team.anna), record=Record(id="c1", name="shop", revision=1))
+        return cluster, applied.list_settings(cluster, {"a1": ["proxy"]})
+
+    _, without_the_key = load("users")
+    cluster, new = load(audience)
+    assert [(change.old, change.new) for change in applied.compare_settings(cluster, without_the_key, new)] == changes
 
 
 def test_a_later_change_spares_new_clusters(team, replace_default):
