@@ -113,11 +113,16 @@ def finalize_earlier(context: ClusterWriter) -> None:
 def merge_canary_report(report: Report, canary_report: Report) -> Report:
     """Combine the report of the run on all hosts with `canary_report`, from the earlier run on the canaries.
 
-    A canary normally has nothing left to change in the second run, so its results are taken from `canary_report`. But
-    if a canary did change or fail in the second run, those results are kept.
+    A canary has little left to change in the second run, so only its stages with a change or a failure are added.
     """
-    unchanged = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
-    hosts = report.hosts | {name: host for name, host in canary_report.hosts.items() if name in unchanged}
+    hosts = dict(report.hosts)
+    for name, first in canary_report.hosts.items():
+        second = hosts[name]
+        if second.failure or second.count(Status.CHANGED):
+            eventful = [stage for stage in second.stages if {result.status for result in stage.results} - {Status.OK}]
+            hosts[name] = replace(second, stages=[*first.stages, *eventful])
+        else:
+            hosts[name] = first
     return replace(report, hosts=hosts, seconds=canary_report.seconds + report.seconds)
 
 

@@ -98,6 +98,10 @@ def test_the_summary_counts_the_changes_of_the_first_host() -> None:
     whole = merge_canary_report(report(h1=Status.CHANGED, h2=Status.OK), report(h2=Status.CHANGED))
     assert (whole.count(Status.CHANGED), whole.seconds) == (2, 2)
 
+    # The canary's record may change again in the second run.
+    whole = merge_canary_report(report(h1=Status.CHANGED, h2=Status.CHANGED), report(h2=Status.CHANGED))
+    assert whole.hosts["h2"].count(Status.CHANGED) == 2
+
 
 def test_status_names_the_versions_of_zookeeper() -> None:
     hosts = [
