@@ -34,7 +34,7 @@ SECRET_IN_CONTEXT = re.compile(
     r"|(?P<credentials>http_credentials[ \t=]+)(?!['\"]?(?:file:)?/)[^\s;]+"
     r"|(?P<element><(?:password|passphrase)>)(?:<!\[CDATA\[[^\]]*\]\]>|[^<])+"
     r"|(?P<docker>\"(?:auth|identitytoken)\\?\"[ \t]*:[ \t]*\\?\")[^\"\\]+"
-    r"|(?P<header>\bAuthorization:[ \t]*\w+[ \t]+)[^\s'\"]+",
+    r"|(?P<header>\bAuthorization:[ \t]*\w+[ \t]+)(?!\$\()[^\s'\"]+",
     re.IGNORECASE | re.MULTILINE,
 )
 """Matches a secret by the text around it, such as `password=`.

@@ -19,7 +19,7 @@ GUIDES = sorted(ROOT.glob("docs/*.md"))
 REFERENCE = sorted(ROOT.glob("docs/reference/*.md"))
 PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", *GUIDES, *REFERENCE, *sorted(ROOT.glob("examples/*/README.md"))]
 
-SHELL_COMMAND = re.compile(r"(?:^ *|\$ |\| |&& )(mesosctl .*?)(?= +[#|&<>]|$)", re.MULTILINE)
+SHELL_COMMAND = re.compile(r"(?:^ *|\$ |\| |&& )(mesosctl .*?)(?= +(?:[#|&<>]|2>)|$)", re.MULTILINE)
 
 OTHER_YAML = {
     "id",

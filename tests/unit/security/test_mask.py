@@ -69,6 +69,11 @@ def test_addresses_without_credentials_stay(mask: Mask, text: str) -> None:
     assert mask(text) == text
 
 
+def test_shell_code_that_builds_a_header_stays(mask: Mask) -> None:
+    code = 'Proxy-Authorization: Basic $(printf %s "$login" | base64)'
+    assert mask(code) == code
+
+
 @functools.cache
 def pem(kind: str, number: int = 0) -> str:
     """A real key in one of the formats that programs read; the number tells several apart."""
