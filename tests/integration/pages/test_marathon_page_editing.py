@@ -4,6 +4,7 @@ import json
 import re
 from typing import Any
 
+import pytest
 from playwright.sync_api import Locator, Page, Route, expect
 
 from tests.integration.marathon import Marathon
@@ -23,6 +24,7 @@ from tests.integration.marathon_page import (
 )
 
 __all__ = ["marathon", "page", "programs"]  # fixtures
+pytestmark = pytest.mark.slow
 
 
 def stored(marathon: Marathon, id: str) -> Any:
