@@ -115,12 +115,13 @@ def _list_own_values(cluster: Cluster, listing: Listing, host: Host) -> dict[str
 
 
 def _index_values(cluster: Cluster, settings: Iterable[EffectiveSetting]) -> dict[str, AppliedValue]:
-    """Return the values that differ from their built-in default, by key."""
+    """Return the values that differ from their built-in default, or that settle a replaced default, by key."""
+    replaced_defaults = {old.key for old in list_later_changes()}
     values = {}
     for item in settings:
         value = _omit_folders(item.key, item.value)
         is_stated = item.key in cluster.origins.stated
-        if value not in (_get_default(item.key), {}) or (is_stated and item.key == _OPENS_UNLABELLED_APPS):
+        if value not in (_get_default(item.key), {}) or (is_stated and item.key in replaced_defaults):
             values[item.key] = AppliedValue(value, is_stated, item.digest)
     return values
 
@@ -152,12 +153,12 @@ def compare_settings(
 
 def _add_former_defaults(cluster: Cluster, stored: SettingsByScope) -> SettingsByScope:
     """Return a host's stored settings with the values that 0.12.0 left out, because they were its defaults."""
-    if not (cluster.record and cluster.record.revision) or cluster.record.taken_defaults:
+    if not (cluster.record and cluster.record.revision):
         return stored
 
     completed = {scope: dict(values) for scope, values in stored.items()}
     for old in list_later_changes():
-        if old.concerns(cluster) and isinstance(old.value, str):
+        if old.key not in cluster.record.taken_defaults and old.concerns(cluster) and isinstance(old.value, str):
             completed.get(_find_scope(old.key), {}).setdefault(old.key, AppliedValue(old.value, False))
     return completed
 

@@ -13,6 +13,7 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
+from mesosctl.model.old_defaults import list_later_changes
 from mesosctl.model.report import Action, Report, Status
 from mesosctl.operations import membership, proxy_gate, settings_edit, workflow
 from mesosctl.operations.agents import agent_changes
@@ -57,7 +58,9 @@ def _plan_or_raise(context: ClusterReader) -> HostSettings:
         return _leave_everything("the inventory or mesosctl has changed since the hosts were set up or upgraded")
 
     run = PlannedRun(context, steps)
-    refuse(settings_edit.find_refusals(settings_edit.find_changes(run), context, requested=()))
+    # The refusal `old-defaults` has asked for these lines as a part of the upgrade.
+    requested = tuple(old.key for old in list_later_changes())
+    refuse(settings_edit.find_refusals(settings_edit.find_changes(run), context, requested=requested))
     refuse(membership.find_refusals(context, (), configures=True))
     refuse(agent_changes.find_agent_refusals(context))
     proxy_gate.check_changed_proxy_settings(context)

@@ -330,15 +330,18 @@ def test_a_line_that_was_deleted_for_a_rollback_is_asked_for_again(team, replace
 @pytest.mark.parametrize(("audience", "changes"), [("everyone", []), ("users", [("everyone", "users")])])
 def test_the_plan_of_an_upgrade_starts_from_the_former_default(team, monkeypatch, audience, changes):
     monkeypatch.setenv("PASSWORD", "a password")
-    proxy = "proxy: {http: 'http://proxy:3128', username: anna, password: env:PASSWORD, credentials_for: %s}\n"
+    proxy = "proxy: {http: 'http://proxy:3128', username: anna, password: env:PASSWORD, %s}\n"
+    # The first stage of an upgrade takes the defaults that the inventory does not mention.
+    record = Record(id="c1", name="shop", revision=1, taken_defaults=("ingress.internal_networks",))
 
-    def load(audience):
-        team.check_out(LISTS + proxy % audience)
-        cluster = replace(resolve(team.anna), record=Record(id="c1", name="shop", revision=1))
+    def load(line):
+        team.check_out(LISTS + proxy % line)
+        cluster = replace(resolve(team.anna), record=record)
         return cluster, applied.list_settings(cluster, {"a1": ["proxy"]})
 
-    _, without_the_key = load("users")
-    cluster, new = load(audience)
+    _, without_the_key = load("")
+    cluster, new = load(f"credentials_for: {audience}")
+    assert applied.compare_settings(cluster, new, new) == []
     assert [(change.old, change.new) for change in applied.compare_settings(cluster, without_the_key, new)] == changes
 
 
