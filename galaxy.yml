@@ -17,10 +17,12 @@ build_ignore:
   - "*.json"
   - "*.xml"
   - "*.yaml"
+  - ARCHITECTURE.md
   - CHANGELOG.md
   - CONTRIBUTING.md
   - Makefile
   - README.md
+  - SECURITY.md
   - Vagrantfile
   - build
   - constraints.txt
