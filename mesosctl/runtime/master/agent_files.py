@@ -14,6 +14,7 @@ from yarl import URL
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.delegation import delegation_header
 from mesosctl.runtime.http.logins import login_of
+from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.master.records import RegisteredAgent
 from mesosctl.runtime.master.server import Server
 from mesosctl.runtime.protocol.codec import MediaType
@@ -155,7 +156,7 @@ async def ask_agent(
     is_stream = call is not None and call.content_type == MediaType.RECORDIO
     body: aiohttp.StreamReader | bytes | None = None
     if call is not None:
-        body = call.content if is_stream else await call.read()
+        body = call.content if is_stream else await read_body(call, bytes)
 
     while True:
         tls = await choice.choose_settings(url.host or "", url.port or 0)

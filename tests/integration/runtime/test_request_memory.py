@@ -78,3 +78,11 @@ def test_servers_refuse_huge_requests_under_a_cap(programs: Programs, marathon: 
 
     eventually(lambda: all(read_memory(pid, "VmRSS") < start + 60 * MIB for pid, start in before.items()), 60)
     assert (send(master, "/health"), send(marathon[1], "/v2/apps")) == (200, 200)
+
+
+def test_the_master_forwards_a_compressed_call_to_an_agent(programs: Programs) -> None:
+    (agent,) = programs.state()["slaves"]
+    path, call = f"/page/agents/{agent['id']}/api/v1", b'{"type":"GET_HEALTH"}'
+
+    assert send(programs.master_port, path, call) == 200
+    assert send(programs.master_port, path, gzip.compress(call), {"Content-Encoding": "gzip"}) == 200
