@@ -116,7 +116,11 @@ def release(cluster: Cluster, number: int) -> None:
     """Each container leaves data in an anonymous volume, so it is kept when it has ended, and keeps its image."""
     docker = {"image": f"127.0.0.1:5000/web:v{number}", "parameters": [{"key": "volume", "value": "/scratch"}]}
     apply(
-        cluster, "web", cmd="echo data >/scratch/file; exec sleep 9999", container={"type": "DOCKER", "docker": docker}
+        cluster,
+        "web",
+        cmd="echo data >/scratch/file; exec sleep 9999",
+        container={"type": "DOCKER", "docker": docker},
+        labels={"MESOSCTL_DISPOSABLE_VOLUMES": "/scratch"},
     )
 
 
