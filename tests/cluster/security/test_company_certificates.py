@@ -133,7 +133,7 @@ def test_a_certificate_that_comes_with_an_upgrade_is_lost_in_a_rollback(company)
     company.save("cluster.pem", (issued := company.ca.issue(NAME)).pem)
     company.set(browser_hosts=[f"{NAME}:8080"], browser_certificate="file:cluster.pem")
 
-    assert TO_COMPANY in company.run("upgrade --yes")
+    assert TO_COMPANY in company.run("upgrade --yes --accept old-defaults")
     company.assert_served(issued)
     assert TO_CLUSTER in company.run("rollback --yes")
     company.cluster.sh("h1", f"test ! -e {FILE}")
