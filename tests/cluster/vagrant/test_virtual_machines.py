@@ -143,7 +143,7 @@ def test_limits_of_memory_and_processes(site: Site) -> None:
     group = site.sh(site.agent, "cut -d : -f 3 /proc/$(pgrep --full --newest '^sleep 100000')/cgroup")
     assert site.sh(site.agent, f"cd /sys/fs/cgroup{group} && cat pids.max ../pids.max").split().count("4096")
 
-    apply(site, GREEDY, "--no-wait", "--no-rollback")
+    apply(site, GREEDY, "--no-wait --no-rollback")
     wait_for_output(site, "mesosctl app show greedy", "emory limit")
     site.type("mesosctl app destroy greedy --yes")
 
