@@ -79,7 +79,9 @@ def start_agent(machine: Machine, master_port: int) -> None:
         work_dir=shares.WORK_DIR,
         resources=";".join(f"{name}:{amount}" for name, amount in shares.RESOURCES.items()),
     )
-    mounts = (f"mkdir -p {path}; mount -t hostfs -o ro,{path} none {path}" for path in (CHECKOUT, sys.prefix))
+    # The machine has only Python 3.11, so it also needs the installation to which the virtual environment links.
+    shared = (CHECKOUT, sys.prefix, sys.base_prefix)
+    mounts = (f"mkdir -p {path}; mount -t hostfs -o ro,{path} none {path}" for path in shared)
     steps = ["set -e", *mounts, f"cat >{UNIT_FILE} <<EOF\n{unit}EOF", "systemctl start docker mesos-agent"]
     machine.sh("\n".join(steps))
 
