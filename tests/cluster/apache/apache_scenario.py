@@ -1,6 +1,13 @@
 """The scenario that runs on genuine builds of Apache Mesos and of its fork Clusterd."""
 
-from tests.cluster.apache import apache_data, apache_differences, apache_docker, apache_edits, apache_secrets
+from tests.cluster.apache import (
+    apache_data,
+    apache_differences,
+    apache_docker,
+    apache_edits,
+    apache_frameworks,
+    apache_secrets,
+)
 from tests.cluster.apache.clusters import AGENTS, SPARE
 from tests.cluster.conftest import Cluster
 from tests.helpers.waiting import eventually
@@ -69,6 +76,9 @@ class Scenario:
 
     def test_only_a_harmful_edit_fails(self, cluster: Cluster) -> None:
         apache_edits.judge_edits(cluster)
+
+    def test_a_declared_framework_gets_no_more_than_its_limit(self, cluster: Cluster) -> None:
+        apache_frameworks.run_within_a_limit(cluster, AGENTS)
 
     def test_a_restart_of_docker_leaves_no_container_behind(self, cluster: Cluster) -> None:
         apache_docker.restart_docker(cluster, AGENTS, "nginx")
