@@ -24,6 +24,7 @@ import click
 
 from mesosctl.cli.common import output_option
 from mesosctl.cli.screen import PENDING_DOCUMENT_KEY, Fields, render, text_to_stderr
+from mesosctl.cli.suggestions import add_inventory
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.support.snippets import remove_snippets
 
@@ -135,4 +136,5 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
 def _make_error_fields(error: MesosctlError) -> dict[str, str]:
     # Use only the first line. Further lines may quote app definitions and files, and those may contain secrets.
     message = error.what.partition("\n")[0].removesuffix(":")
-    return {"message": message, "where": error.where or "", "fix": remove_snippets(error.fix or "")}
+    fix = remove_snippets(error.fix or "")
+    return {"message": add_inventory(message), "where": error.where or "", "fix": add_inventory(fix)}

@@ -4,6 +4,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import signal
 import stat
 import subprocess
@@ -219,7 +220,7 @@ def test_an_export_and_an_import_recover_orphaned_volumes(store: Store, tmp_path
     for app in orphans:
         store.run(f"export {app} {tmp_path}{app}.tar -y")
     refusal = store.run(f"import /kept {tmp_path}/kept.tar -y", ExitCode.REFUSED)
-    assert "app scale /kept 0" in json.dumps(refusal)
+    assert re.search(r"app scale -i \S+ /kept 0", refusal["error"]["fix"])
 
     # One app keeps its definition, and the other is destroyed and applied again.
     store.marathon.change("PUT", "/v2/apps/kept", {"instances": 0})

@@ -1,5 +1,6 @@
 """A command that mesosctl suggests works on the cluster that the user has named."""
 
+import json
 import shutil
 
 import click
@@ -55,3 +56,9 @@ def test_the_option_follows_the_command_line(mesosctl):
     assert " -i prod.yaml" in mesosctl("bootstrap prod.yaml -y").out.partition("Next: ")[2]
     assert add_inventory("Next: mesosctl status") == "Next: mesosctl status"
     assert " -i " not in mesosctl("bootstrap inventory.yaml -y").out
+
+
+def test_an_error_document_has_the_option_too(mesosctl):
+    shutil.copy("inventory.yaml", "prod.yaml")
+    document = json.loads(mesosctl("user add ann --level read -i prod.yaml -o json", 4).out)
+    assert document["error"]["fix"] == "run: mesosctl secure -i prod.yaml"
