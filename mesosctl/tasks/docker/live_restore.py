@@ -14,7 +14,6 @@ abruptly. A systemd drop-in therefore turns the setting off again at shutdown.
 """
 
 from dataclasses import replace
-from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
@@ -41,23 +40,6 @@ SHUTDOWN_SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
 _SHUTDOWN_PURPOSE = Purpose(
     Topic.SYSTEM, "let Docker stop its containers at shutdown", "remove Docker's shutdown script", brief=UNMENTIONED
 )
-
-
-class DropInValues(NamedTuple):
-    """The values for the template of the systemd drop-in."""
-
-    script: str
-
-
-class ShutdownScriptValues(NamedTuple):
-    """The values for the template of the script that runs when the host shuts down."""
-
-    record: str
-    """The path of the marker file."""
-    config: str
-    """The path of daemon.json."""
-    docker: str
-    """The `docker` command."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -180,11 +162,11 @@ def _build_shutdown_resources(facts: Facts) -> list[Resource]:
         return []
 
     engine = facts.docker_engine
-    values = ShutdownScriptValues(record=MARKER_FILE, config=engine.config, docker=engine.client or "docker")
+    script = render(SHUTDOWN_SCRIPT, record=MARKER_FILE, config=engine.config, docker=engine.client or "docker")
     return [
         _build_daemon_reload_for_reset(engine),
-        File(path=SHUTDOWN_SCRIPT, content=render(SHUTDOWN_SCRIPT, values), reread_by=(engine.service,)),
-        File(path=DROP_IN, content=render(DROP_IN, DropInValues(SHUTDOWN_SCRIPT))),
+        File(path=SHUTDOWN_SCRIPT, content=script, reread_by=(engine.service,)),
+        File(path=DROP_IN, content=render(DROP_IN, script=SHUTDOWN_SCRIPT)),
         _build_daemon_reload(engine),
     ]
 

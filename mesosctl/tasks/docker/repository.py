@@ -8,7 +8,6 @@ an apt source for the same repository, mesosctl adds none, because apt refuses a
 different keys. The file formats are described in sources.list(5) and dnf.conf(5).
 """
 
-from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
@@ -25,25 +24,6 @@ TITLE = "Docker repository"
 APT_SOURCES_FILE = "/etc/apt/sources.list.d/docker.list"
 APT_KEY_FILE = "/etc/apt/keyrings/docker.asc"
 YUM_REPO_FILE = "/etc/yum.repos.d/docker-ce.repo"
-
-
-class AptEntry(NamedTuple):
-    """The values for the template of docker.list."""
-
-    key: str
-    address: str
-    codename: str
-    channel: str
-
-
-class YumRepository(NamedTuple):
-    """The values for the template of docker-ce.repo."""
-
-    address: str
-    channel: str
-    gpg_key: str
-    direct: bool
-    """Whether the repository is reached without the proxy that dnf.conf sets."""
 
 
 def choose_engine_source(cluster: Cluster, facts: Facts) -> str:
@@ -168,7 +148,9 @@ def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """
     address = _apt_address(cluster, facts)
     _, key = locate_repository_and_key(cluster, facts)
-    content = render(APT_SOURCES_FILE, AptEntry(APT_KEY_FILE, address, facts.os_codename, cluster.docker.channel))
+    content = render(
+        APT_SOURCES_FILE, key=APT_KEY_FILE, address=address, codename=facts.os_codename, channel=cluster.docker.channel
+    )
     return [
         Packages(names=("ca-certificates",), manager="apt", proxy=list_package_manager_variables(cluster)),
         install_signing_key(
@@ -184,8 +166,10 @@ def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 def _build_yum_repo_file(cluster: Cluster, facts: Facts) -> File:
     address, key = locate_repository_and_key(cluster, facts)
-    values = YumRepository(address, cluster.docker.channel, key, _bypasses_proxy(cluster))
-    return File(path=YUM_REPO_FILE, content=render(YUM_REPO_FILE, values))
+    content = render(
+        YUM_REPO_FILE, address=address, channel=cluster.docker.channel, gpg_key=key, direct=_bypasses_proxy(cluster)
+    )
+    return File(path=YUM_REPO_FILE, content=content)
 
 
 def _bypasses_proxy(cluster: Cluster) -> bool:

@@ -5,8 +5,6 @@ their own, which is evaluated before Docker rewrites the destination. It covers 
 Docker, firewalld and ufw leave that table alone. It only drops packets, so it admits nothing that they refuse.
 """
 
-from typing import NamedTuple
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Purpose, Topic
@@ -32,23 +30,6 @@ _DELETE_TABLE = f"nft delete table inet {TABLE}"
 _REMOVAL = "remove the rules that keep the tasks' ports private"
 
 
-class FilterRules(NamedTuple):
-    """The values for the template of the rules."""
-
-    table: str
-    ports: tuple[str, ...]
-    ipv4_networks: tuple[str, ...]
-    ipv6_networks: tuple[str, ...]
-
-
-class FilterUnit(NamedTuple):
-    """The values for the template of the systemd unit."""
-
-    cluster: str
-    table: str
-    rules: str
-
-
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the rules and their service if the host's task ports are to be private, and otherwise their removal."""
     if not policy.should_be_private(cluster, host, facts):
@@ -61,7 +42,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     action = f"admit only {policy.describe_admitted(cluster)} to the task ports {ports}"
     purpose = Purpose(Topic.ACCESS, action, _REMOVAL, covers_own_files=True)
-    unit = render(UNIT, FilterUnit(cluster.name, TABLE, RULES))
+    unit = render(UNIT, cluster=cluster.name, table=TABLE, rules=RULES)
     return [
         *_install_nftables(cluster, facts),
         *_warn_of_unresolved_hosts(cluster),
@@ -83,13 +64,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def render_rules(cluster: Cluster, host: Host) -> str:
     """Return the file for `nft -f` that replaces the table on this host."""
     networks = policy.list_admitted_networks(cluster)
-    rules = FilterRules(
+    return render(
+        RULES,
         table=TABLE,
         ports=tuple(policy.format_ranges([part]) for part in policy.list_private_ranges(cluster, host)),
         ipv4_networks=tuple(network for network in networks if ":" not in network),
         ipv6_networks=tuple(network for network in networks if ":" in network),
     )
-    return render(RULES, rules)
 
 
 def _install_nftables(cluster: Cluster, facts: Facts) -> list[Resource]:

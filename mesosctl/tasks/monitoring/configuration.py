@@ -1,7 +1,6 @@
 """Builds Prometheus' configuration files: its scrape jobs, its alert rules, and the passwords that the jobs need.
 
-The named tuples here hold the values for the templates of prometheus.yml and rules.yml. For those formats, see
-"Configuration" and "Alerting rules" in Prometheus' documentation.
+For the formats of prometheus.yml and rules.yml, see "Configuration" and "Alerting rules" in Prometheus' documentation.
 
 The bundled programs serve metrics in Prometheus' format, but Apache Mesos does not.
 """
@@ -24,7 +23,7 @@ from mesosctl.tasks.mesos import service as mesos
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.monitoring.access import USER
-from mesosctl.tasks.monitoring.workload_alerts import WORKLOAD_ALERTS, WorkloadAlert
+from mesosctl.tasks.monitoring.workload_alerts import WORKLOAD_ALERTS
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import majority
 from mesosctl.templates import render
@@ -67,49 +66,21 @@ class Job(NamedTuple):
     """The path of the file with the password."""
 
 
-class PrometheusConfiguration(NamedTuple):
-    """The values for the template of prometheus.yml."""
-
-    cluster: str
-    alertmanagers: tuple[str, ...]
-    """The external Alertmanagers that the inventory lists."""
-    jobs: tuple[Job, ...]
-    own_alertmanagers: Job | None
-    """The Alertmanagers that mesosctl runs, or None if there are none."""
-    scrape_seconds: int = SCRAPE_SECONDS
-
-
-class Rules(NamedTuple):
-    """The values for the template of rules.yml, mostly the expected numbers that the alert rules compare against."""
-
-    zookeepers: int
-    majority: int
-    """How many ZooKeeper servers form a quorum."""
-    masters: int
-    agents: int
-    marathon: str
-    """The name of Marathon's Mesos framework, or "" if the cluster has no Marathon."""
-    bundled: int
-    """1 if the masters and agents are the bundled implementation, or 0 if they are Apache Mesos."""
-    least_free_bytes: int
-    notice_days: int
-    """An alert fires this many days before a certificate expires."""
-    backup_overdue_seconds: int
-    sends_alerts: bool
-    """Whether the inventory lists receivers for alerts."""
-    sends_heartbeat: bool
-    has_ingress: bool
-    ingress_notice_days: int
-    workload_alerts: tuple[WorkloadAlert, ...]
-
-
 def files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return all files that a host's Prometheus reads. Secret files that it no longer needs are removed."""
     settings, notify = cluster.settings(Monitoring), (SERVICE,)
     alertmanager_job = _make_alertmanager_job(cluster, host) if settings.alerts.has_receivers else None
     jobs = (*_make_common_jobs(cluster), *([alertmanager_job] if alertmanager_job else []))
-    configuration = PrometheusConfiguration(cluster.name, settings.alertmanagers, jobs, alertmanager_job)
     secrets = _build_secret_files(cluster, jobs)
+    rules = _render_rules(cluster)
+    configuration = render(
+        CONFIGURATION,
+        cluster=cluster.name,
+        alertmanagers=settings.alertmanagers,
+        jobs=jobs,
+        own_alertmanagers=alertmanager_job,
+        scrape_seconds=SCRAPE_SECONDS,
+    )
 
     return [
         *(
@@ -118,8 +89,8 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
             else FileReverted(path=path)
             for path in SECRET_FILES
         ),
-        File(path=RULES, content=render(RULES, _make_rule_values(cluster)), notify=notify),
-        File(path=CONFIGURATION, content=render(CONFIGURATION, configuration), notify=notify),
+        File(path=RULES, content=rules, notify=notify),
+        File(path=CONFIGURATION, content=configuration, notify=notify),
     ]
 
 
@@ -238,10 +209,12 @@ def _build_secret_files(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]
     return {path: content for path, content in contents.items() if path in used_paths} | web
 
 
-def _make_rule_values(cluster: Cluster) -> Rules:
+def _render_rules(cluster: Cluster) -> str:
+    """Return rules.yml. Most of its values are the expected numbers that the alerts compare against."""
     zookeeper_count = len(cluster.with_role(Role.ZOOKEEPER))
     has_workload_metrics = cluster.can(Capability.PROMETHEUS_METRICS) and cluster.with_role(Role.MARATHON)
-    return Rules(
+    return render(
+        RULES,
         zookeepers=zookeeper_count,
         majority=majority(zookeeper_count),
         masters=len(cluster.with_role(Role.MASTER)),

@@ -4,8 +4,6 @@ Only names that DNS does not know are written. Debian's line for a host's own na
 harm, because ZooKeeper and Mesos are configured with IP addresses. For the format, see hosts(5).
 """
 
-from typing import NamedTuple
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
@@ -15,13 +13,6 @@ from mesosctl.tasks.common import is_in_dns, is_named_after_ssh_only_address
 from mesosctl.templates import render
 
 TITLE = "Hosts file"
-
-
-class Hosts(NamedTuple):
-    """The values for the template of the block."""
-
-    entries: tuple[tuple[str, str], ...]
-    """Pairs of (address, name)."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -47,4 +38,4 @@ def has_line(host: Host) -> bool:
 def _render_block(cluster: Cluster) -> str:
     """Return the text of the block, or "" if no host needs a line or the inventory turns `hosts_file` off."""
     entries = tuple((node.address, node.name) for node in cluster.hosts if has_line(node))
-    return render("etc/hosts", Hosts(entries)) if cluster.hosts_file and entries else ""
+    return render("etc/hosts", entries=entries) if cluster.hosts_file and entries else ""

@@ -5,8 +5,6 @@ rejoin the cluster, and ZooKeeper accepts any server that knows the leader. Rout
 because somebody else may manage the firewall.
 """
 
-from typing import NamedTuple
-
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
@@ -25,17 +23,10 @@ LIST_UNBLOCKED = (
 """A shell command that prints the addresses whose routes have vanished although the service is active."""
 
 
-class Routes(NamedTuple):
-    """The values for the template of the systemd unit that adds the routes."""
-
-    cluster: str
-    addresses: tuple[str, ...]
-
-
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the systemd service that adds the routes, or remove it if there are no lost hosts any more."""
     if cluster.lost_hosts and facts.init == "systemd":
-        content = render(UNIT, Routes(cluster.name, cluster.lost_hosts))
+        content = render(UNIT, cluster=cluster.name, addresses=cluster.lost_hosts)
         # The other tools come in a later stage.
         route_tool = tools.resources(cluster, host, facts) if "ip" in facts.missing_programs else []
         repair = Command(

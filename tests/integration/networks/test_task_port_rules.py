@@ -22,7 +22,7 @@ from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster
 from mesosctl.tasks.firewall.members import AddressChange, build_task_port_update
-from mesosctl.tasks.firewall.task_port_filter import HAS_RULES, RULES, TABLE, UNIT, FilterUnit, render_rules
+from mesosctl.tasks.firewall.task_port_filter import HAS_RULES, RULES, TABLE, UNIT, render_rules
 from mesosctl.templates import render
 from tests.helpers.tiers import needs
 from tests.helpers.waiting import eventually
@@ -203,7 +203,7 @@ def test_a_flush_of_any_part_is_noticed(part: str) -> None:
 def test_the_service_loads_the_rules_again_after_each_flush(tmp_path: Path) -> None:
     rules = tmp_path / "rules.nft"
     rules.write_text(make_rules())
-    command = re.search("^ExecStart=(.*)", render(UNIT, FilterUnit("c", TABLE, str(rules))), re.MULTILINE)[1]
+    command = re.search("^ExecStart=(.*)", render(UNIT, cluster="c", table=TABLE, rules=str(rules)), re.MULTILINE)[1]
 
     with temporary_namespace("flushed") as host:
         service = subprocess.Popen(["ip", "netns", "exec", host.name, *shlex.split(command)], start_new_session=True)
