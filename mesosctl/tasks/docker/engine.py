@@ -12,8 +12,8 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.types import Command, Packages, Resource, Service
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.resources.types import Command, Resource, Service
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.docker import apparmor, daemon_change, daemon_json, daemon_writer, live_restore, mtu, registries
 from mesosctl.tasks.docker.daemon_keys import LIVE_RESTORE
 from mesosctl.tasks.docker.first_start import build_protection
@@ -73,10 +73,7 @@ def _build_agent_resources(
         # installing Docker's package also starts the engine. So the package may go early only if it comes from the
         # distribution, and the engine needs nothing first. For live-restore alone, `goes_first` is enough.
         may_go_early = find_engine_origin(cluster, facts) == "os" and not (desired or must_wait)
-        proxy = list_package_manager_variables(cluster)
-        desired.append(
-            Packages(names=package_names, manager=facts.package_manager, proxy=proxy, may_go_early=may_go_early)
-        )
+        desired.append(make_packages(cluster, facts, *package_names, may_go_early=may_go_early))
 
     # The service is never restarted here. `daemon_writer` and `tasks/proxy` do that for their own changes.
     # `ready` is a command that tests whether the engine responds. That test is not needed if the engine has just

@@ -13,9 +13,9 @@ from urllib.parse import urlsplit
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import AptSource
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import File, FileReverted, Packages, Resource
+from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.packages.apt_key import install_signing_key
 from mesosctl.templates import render
 
@@ -152,7 +152,7 @@ def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
         APT_SOURCES_FILE, key=APT_KEY_FILE, address=address, codename=facts.os_codename, channel=cluster.docker.channel
     )
     return [
-        Packages(names=("ca-certificates",), manager="apt", proxy=list_package_manager_variables(cluster)),
+        make_packages(cluster, facts, "ca-certificates"),
         install_signing_key(
             cluster,
             "signing key of Docker's repository",

@@ -8,10 +8,10 @@ Docker, firewalld and ufw leave that table alone. It only drops packets, so it a
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.purpose import Purpose, Topic
-from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service, ServiceRemoved
+from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.support.addresses import is_address
 from mesosctl.support.text import host_list
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.firewall import task_port_policy as policy
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
@@ -43,8 +43,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     action = f"admit only {policy.describe_admitted(cluster)} to the task ports {ports}"
     purpose = Purpose(Topic.ACCESS, action, _REMOVAL, covers_own_files=True)
     unit = render(UNIT, cluster=cluster.name, table=TABLE, rules=RULES)
+    packages = [make_packages(cluster, facts, PACKAGE, may_go_early=True)] if facts.package_manager else []
     return [
-        *_install_nftables(cluster, facts),
+        *packages,
         *_warn_of_unresolved_hosts(cluster),
         File(path=RULES, content=render_rules(cluster, host), notify=(SERVICE,), purpose=purpose),
         File(path=UNIT, content=unit, notify=(SERVICE,), purpose=purpose),
@@ -71,13 +72,6 @@ def render_rules(cluster: Cluster, host: Host) -> str:
         ipv4_networks=tuple(network for network in networks if ":" not in network),
         ipv6_networks=tuple(network for network in networks if ":" in network),
     )
-
-
-def _install_nftables(cluster: Cluster, facts: Facts) -> list[Resource]:
-    if not facts.package_manager:
-        return []
-    proxy = list_package_manager_variables(cluster)
-    return [Packages(names=(PACKAGE,), manager=facts.package_manager, proxy=proxy, may_go_early=True)]
 
 
 def _warn_of_unresolved_hosts(cluster: Cluster) -> list[Resource]:

@@ -7,9 +7,9 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.distribution import MesosPackages
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.purposes import with_purpose
-from mesosctl.resources.types import File, FileReverted, Packages, Resource
+from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import runtime_programs
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.packages import rpm_key
 from mesosctl.tasks.packages.apt_key import install_signing_key
@@ -42,28 +42,20 @@ def _build_repository_and_packages(cluster: Cluster, host: Host, facts: Facts) -
 
     # The packages, repository and key that the inventory lists, or else Clusterd's for this operating system.
     source = clusterd.resolve_packages(cluster.distribution, facts)
-    packages = Packages(
-        names=source.packages,
-        manager=facts.package_manager,
-        proxy=list_package_manager_variables(cluster),
-        # These services are restarted if the packages change.
-        notify=runtime_programs.services_of(host),
-    )
+    packages = make_packages(cluster, facts, *source.packages, notify=runtime_programs.services_of(host))
 
     if not source.repository:  # the host's own sources have the packages
         return [_build_repository_removal(facts), packages]
     if facts.package_manager == "apt":
-        return [*_build_apt_repository(cluster, source.repository, source.gpg_key or ""), packages]
+        return [*_build_apt_repository(cluster, facts, source.repository, source.gpg_key or ""), packages]
     return [*_build_rpm_repository(cluster, source.repository, source.gpg_key or ""), packages]
 
 
-def _build_apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
+def _build_apt_repository(cluster: Cluster, facts: Facts, url: str, key_url: str) -> list[Resource]:
     """Return the resources that add an apt repository. `key_url` is "" if it has no signing key."""
     desired: list[Resource] = []
     if "https://" in url or "https://" in key_url:
-        desired.append(
-            Packages(names=("ca-certificates",), manager="apt", proxy=list_package_manager_variables(cluster))
-        )
+        desired.append(make_packages(cluster, facts, "ca-certificates"))
 
     key_path = ""
     if key_url:

@@ -20,10 +20,10 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, Clusterd, MesosKind, MesosTarball
 from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
+from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Resource
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.common.notes import format_note
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.mesos import clusterd, link_scripts, os_packages, sbin, start_scripts
 from mesosctl.tasks.mesos.python import choose_python, platform_of, runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE, detect_runtime
@@ -143,7 +143,7 @@ def _list_prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[
         return
     python = choose_python(facts) if runs_bundled(cluster, host, facts) else None
     if python and python.package:
-        yield _install_os_packages(cluster, facts, python.package)
+        yield make_packages(cluster, facts, python.package, may_go_early=True)
     elif python and not python.belongs_to_os:
         is_in_use = f"[ {bundled_release(cluster)}/lib/mesosctl/bin/python3 -ef {sh(python.path)} ]"
         note = format_note(f"Mesos will run on {python.path}, which is not the system's Python")
@@ -152,15 +152,14 @@ def _list_prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[
     source = cluster.distribution
     if isinstance(source, MesosTarball) and detect_runtime(cluster, source) == APACHE:
         if libraries := LIBRARIES.get(facts.package_manager):
-            yield _install_os_packages(cluster, facts, *libraries)
+            yield make_packages(cluster, facts, *libraries, may_go_early=True)
     elif isinstance(source, Clusterd):  # a fork of Apache Mesos that comes as OS packages
-        yield _install_os_packages(
-            cluster, facts, *LIBRARIES[facts.package_manager], *clusterd.list_extra_libraries(facts)
-        )
+        names = (*LIBRARIES[facts.package_manager], *clusterd.list_extra_libraries(facts))
+        yield make_packages(cluster, facts, *names, may_go_early=True)
 
     # Scripts on the host need openssl to query the host's own programs over TLS.
     if cluster.secure or cluster.mesos.tls:
-        yield _install_os_packages(cluster, facts, "openssl")
+        yield make_packages(cluster, facts, "openssl", may_go_early=True)
 
 
 def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -185,17 +184,6 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     # Mesos comes from OS packages or is preinstalled. Remove the symlink `current`, in case mesosctl has installed
     # Mesos differently before.
     return [FileReverted(path=CURRENT, notify=services), *marathon_release]
-
-
-def _install_os_packages(cluster: Cluster, facts: Facts, *names: str) -> Packages:
-    """Return the resource that installs packages from the repositories that the host already has.
-
-    These packages depend on no other resource. So `may_go_early` lets mesosctl install them together with the packages
-    of an earlier resource, which saves a call of the package manager.
-    """
-    return Packages(
-        names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
-    )
 
 
 def link_programs(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

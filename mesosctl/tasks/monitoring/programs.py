@@ -11,8 +11,8 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Tarball
 from mesosctl.problems import Problem
-from mesosctl.resources.types import Archive, Command, File, Packages, Resource, Service
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.resources.types import Archive, Command, File, Resource, Service
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.zookeeper.package import locate_tarball
@@ -140,9 +140,7 @@ def install_software(
 
     package = sh(software.package)
     return [
-        Packages(
-            names=(software.package,), manager="apt", proxy=list_package_manager_variables(cluster), notify=(service,)
-        ),
+        make_packages(cluster, facts, software.package, notify=(service,)),
         # Debian's package comes with a service of its own, and starts that service with default settings, possibly on
         # our port. So disable that service, unless the operator has installed or enabled it. The shell function
         # `recorded` succeeds only if mesosctl has installed the package. `apply` runs if `check` fails.

@@ -16,8 +16,8 @@ from collections.abc import Collection
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import Command, Packages, Resource
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.resources.types import Command, Resource
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.common.runtime_programs import INGRESS, NAMES
 from mesosctl.tasks.sections.ingress import Ingress
 
@@ -79,7 +79,6 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
     the installation, and then unmasked and disabled. If someone other than mesosctl has installed the package, its
     units are left alone.
     """
-    names = ("unbound", "iproute2" if facts.family == "debian" else "iproute")
     return [
         # Before unbound is installed, mask its units. Also mask the timer, unless the timer is already enabled.
         Command(
@@ -89,7 +88,7 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
             f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || {_EDIT_LINKS} mask --runtime {_TIMER}; }} "
             f"&& {_EDIT_LINKS} mask --runtime $units",
         ),
-        Packages(names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster)),
+        make_packages(cluster, facts, "unbound", "iproute2" if facts.family == "debian" else "iproute"),
         # Unmask and disable the units. The timer is included only if the first command has masked it.
         Command(
             name=f"unbound disabled in favour of {NAMES.service}",
@@ -106,11 +105,8 @@ def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 def _install_haproxy(cluster: Cluster, facts: Facts, *further_packages: str) -> list[Resource]:
     """Return the resources that install HAProxy and `further_packages`, and disable HAProxy's own unit."""
-    names = ("haproxy", *further_packages)
     return [
-        Packages(
-            names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
-        ),
+        make_packages(cluster, facts, "haproxy", *further_packages, may_go_early=True),
         # Debian starts a service when it installs the service's package, so the service is stopped and disabled again.
         # A HAProxy that the site has installed or enabled is left running.
         Command(

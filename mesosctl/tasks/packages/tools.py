@@ -9,8 +9,8 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.distribution import MesosTarball, Tarball
-from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.resources.types import Resource
+from mesosctl.tasks.common.packages import make_packages
 
 TITLE = "Tools"
 
@@ -56,11 +56,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     names = missing_packages(cluster, facts)
     if not names or not facts.package_manager:
         return []
-    return [
-        Packages(
-            names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
-        )
-    ]
+    return [make_packages(cluster, facts, *names, may_go_early=True)]
 
 
 def missing_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:

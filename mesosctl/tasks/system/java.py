@@ -11,8 +11,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.java import find_java_service
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.resources.types import Resource
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.mesos.python import runs_bundled
 from mesosctl.tasks.zookeeper.java import choose_package, find_java_home, find_oldest_release, needs_second_java
 from mesosctl.templates.filters import sh
@@ -29,14 +29,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     package = _choose_package(cluster, host, facts)
     if not is_needed(cluster, host, facts) or package == "none" or not facts.package_manager:
         return []
-    return [
-        Packages(
-            names=(package,),
-            manager=facts.package_manager,
-            proxy=list_package_manager_variables(cluster),
-            may_go_early=True,
-        )
-    ]
+    return [make_packages(cluster, facts, package, may_go_early=True)]
 
 
 def _choose_package(cluster: Cluster, host: Host, facts: Facts) -> str:

@@ -12,8 +12,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.model.distribution import Tarball
-from mesosctl.resources.types import Archive, Command, Packages, Resource
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.resources.types import Archive, Command, Resource
+from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.zookeeper import tls, versions
 
 TITLE = "ZooKeeper software"
@@ -39,8 +39,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         source = locate_tarball(cluster, tarball)
         return [Archive(source=source, sha256=tarball.sha256, path=HOME, notify=("zookeeper",)), _link_release_hook()]
 
-    proxy = list_package_manager_variables(cluster)
-    return [Packages(names=(PACKAGE,), manager="apt", proxy=proxy, notify=("zookeeper",), may_go_early=True)]
+    return [make_packages(cluster, facts, PACKAGE, may_go_early=True, notify=("zookeeper",))]
 
 
 def _link_release_hook() -> Command:

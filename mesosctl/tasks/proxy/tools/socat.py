@@ -2,8 +2,8 @@
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.resources.types import Resource
+from mesosctl.tasks.common.packages import make_packages
 
 TITLE = "socat"
 
@@ -14,11 +14,4 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     git_uses_proxy = (proxy.http or proxy.https) and proxy.tools.git
     if not git_uses_proxy or not facts.package_manager:
         return []
-    return [
-        Packages(
-            names=("socat",),
-            manager=facts.package_manager,
-            proxy=list_package_manager_variables(cluster),
-            may_go_early=True,
-        )
-    ]
+    return [make_packages(cluster, facts, "socat", may_go_early=True)]
