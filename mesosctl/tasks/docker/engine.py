@@ -12,7 +12,8 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.file_command import FileCommand
-from mesosctl.resources.types import Command, Resource, Service
+from mesosctl.resources.types import Resource, Service
+from mesosctl.tasks.common.notes import make_note
 from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.docker import apparmor, daemon_change, daemon_json, daemon_writer, live_restore, mtu, registries
 from mesosctl.tasks.docker.daemon_keys import LIVE_RESTORE
@@ -64,8 +65,7 @@ def _build_agent_resources(
 
     desired += mtu.build_notes(cluster, host, facts)
     if note := describe_existing_engine(cluster, facts):
-        # This command changes nothing. It only shows the note to the operator.
-        desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {note}')}", apply=":"))
+        desired.append(make_note("existing Docker engine", note))
 
     package_names = list_engine_packages(find_engine_origin(cluster, facts), facts)
     if package_names and facts.package_manager:

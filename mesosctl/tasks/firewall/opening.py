@@ -9,6 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.firewall import FirewallRule
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Command, Resource
+from mesosctl.tasks.common.notes import format_note
 from mesosctl.tasks.firewall import edit, rules
 from mesosctl.templates.filters import sh
 
@@ -31,7 +32,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         # This command has nothing to apply (`:` is the shell's no-op). Its `check` prints the problems as notes. Its
         # `revert` removes the rules that mesosctl has added earlier. `edit.build_program` returns shell code that calls
         # the named function of edit.sh on the given rules.
-        notes = "; ".join(f"echo {sh(f'note: {message}')}" for message in messages)
+        notes = "; ".join(map(format_note, messages))
         revert = edit.build_program("remove_rules", firewall.added) if firewall.added else ""
         commands.append(Command(name="firewall rules", check=notes or ":", apply=":", revert=revert))
 

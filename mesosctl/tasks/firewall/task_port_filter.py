@@ -11,10 +11,10 @@ from mesosctl.model.purpose import Purpose, Topic
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.support.addresses import is_address
 from mesosctl.support.text import host_list
+from mesosctl.tasks.common.notes import make_note
 from mesosctl.tasks.common.packages import make_packages
 from mesosctl.tasks.firewall import task_port_policy as policy
 from mesosctl.templates import render
-from mesosctl.templates.filters import sh
 
 TITLE = "Private task ports"
 
@@ -27,6 +27,7 @@ HAS_TABLE = f"nft list table inet {TABLE} >/dev/null 2>&1"
 HAS_RULES = f"[ $(nft list table inet {TABLE} 2>/dev/null | grep -cE 'elements =| jump | drop') -ge 6 ]"
 """Succeeds if the table has its three sets, its two jumps and the rule that drops. A flush can leave an empty table."""
 _DELETE_TABLE = f"nft delete table inet {TABLE}"
+_NOTE = "note about the task ports"
 _REMOVAL = "remove the rules that keep the tasks' ports private"
 
 
@@ -38,7 +39,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ports = policy.format_ranges(policy.list_private_ranges(cluster, host))
     if obstacle := policy.describe_obstacle(cluster, facts):
         warning = f"the task ports {ports} are open to everybody unless you block them yourself, because {obstacle}"
-        return [*_build_removal(facts), _make_note(warning)]
+        return [*_build_removal(facts), make_note(_NOTE, warning)]
 
     action = f"admit only {policy.describe_admitted(cluster)} to the task ports {ports}"
     purpose = Purpose(Topic.ACCESS, action, _REMOVAL, covers_own_files=True)
@@ -79,16 +80,11 @@ def _warn_of_unresolved_hosts(cluster: Cluster) -> list[Resource]:
     names = [host.name for host in cluster.hosts if not is_address(host.ip)]
     if not names:
         return []
-    return [
-        _make_note(
-            f"the task ports do not admit {host_list(names, 60)} from a public address, because that is unknown; "
-            "bootstrap those hosts too, or add their addresses to task_ports.allowed_networks"
-        )
-    ]
-
-
-def _make_note(text: str) -> Command:
-    return Command(name="note about the task ports", check=f"echo {sh(f'note: {text}')}", apply=":")
+    warning = (
+        f"the task ports do not admit {host_list(names, 60)} from a public address, because that is unknown; "
+        "bootstrap those hosts too, or add their addresses to task_ports.allowed_networks"
+    )
+    return [make_note(_NOTE, warning)]
 
 
 def _build_removal(facts: Facts) -> list[Resource]:

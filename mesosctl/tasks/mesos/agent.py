@@ -22,6 +22,7 @@ from mesosctl.support.text import MAX_LISTED_NAMES, printable
 from mesosctl.tasks import memory
 from mesosctl.tasks.common import runtime_programs, set_aside
 from mesosctl.tasks.common.local_http import pack_output
+from mesosctl.tasks.common.notes import make_note
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.docker import containers
 from mesosctl.tasks.mesos import service
@@ -93,10 +94,10 @@ def _announce_memory_reserve(cluster: Cluster, host: Host, facts: Facts) -> list
     if not (reserve_mb and current and current.started) or "reserved_memory" in current.flags:
         return []
     note = (
-        f"note: the agent keeps up to {reserve_mb} MB for the host's services, and offers less memory than before; "
+        f"the agent keeps up to {reserve_mb} MB for the host's services, and offers less memory than before; "
         "running tasks stay, but new ones must fit into the rest (tasks.reserve_server_memory)"
     )
-    return [Command(name="note about the agent's memory", check=f"echo {sh(note)}", apply=":")]
+    return [make_note("note about the agent's memory", note)]
 
 
 def _build_task_stopper(facts: Facts) -> list[Resource]:
