@@ -134,14 +134,15 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     3. The items that Marathon has set aside, compressed in the same way.
     """
     metric_patterns = " ".join(f"-e {name}" for name in (*_APP_COUNT_METRICS, *_TASK_COUNT_METRICS))
+    metrics_query = service.build_get_command(cluster, host, "/metrics")
     return f"""\
 _standing=$({service.build_leadership_query(cluster, host)})
 tell marathon "$_standing"
 if [ "$_standing" = leader ]; then
-	{service.build_metrics_query(cluster, host)} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
+	{metrics_query} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
 		metrics '[.a-z]*marathon[.][.a-z]*' | grep -F {metric_patterns}
-	tell diagnoses "$({pack_output(service.build_diagnoses_query(cluster, host))})"
-	tell marathon_set_aside "$({pack_output(service.build_set_aside_query(cluster, host))})"
+	tell diagnoses "$({pack_output(service.build_get_command(cluster, host, "/v2/diagnoses?troubled=true"))})"
+	tell marathon_set_aside "$({pack_output(service.build_get_command(cluster, host, "/v2/set-aside"))})"
 fi
 """
 

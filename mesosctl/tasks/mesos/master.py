@@ -143,7 +143,7 @@ def build_status_script(cluster: Cluster, host: Host, *, brief: bool = False) ->
     """
     # Only mesosctl's own master reports unreadable records. For any other master, run the shell's no-op `:`.
     asks_set_aside = cluster.can(Capability.SET_ASIDE) and not brief
-    set_aside_query = pack_output(service.build_master_set_aside_query(cluster, host)) if asks_set_aside else ":"
+    set_aside_query = pack_output(service.build_master_request(cluster, host, "/set-aside")) if asks_set_aside else ":"
     leader_query = ":" if brief else service.build_leader_query(cluster, host)
     return f"""\
 _standing=$({service.build_leadership_query(cluster, host)})
@@ -152,7 +152,7 @@ if [ "$_standing" = leader ]; then
 	_metrics=$({service.build_master_metrics_query(cluster, host)})
 	printf '%s\\n' "$_metrics" | metrics 'master/[sft][a-z]*_[a-z]*'
 	printf '%s\\n' "$_metrics" | metrics 'master/frameworks/[^/"]*/[^/"]*/subscribed'
-	tell slaves "$({pack_output(service.build_agents_query(cluster, host))})"
+	tell slaves "$({pack_output(service.build_master_request(cluster, host, "/slaves"))})"
 	tell master_set_aside "$({set_aside_query})"
 elif [ -n "$_standing" ]; then
 	tell follows "$({leader_query})"

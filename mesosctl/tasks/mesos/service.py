@@ -356,7 +356,7 @@ def build_leadership_query(cluster: Cluster, host: Host) -> str:
 def build_leader_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that asks the host's master who leads, and prints the leader's HOST:PORT."""
     location = sh(r"s|^[Ll]ocation: [a-z:]*//||p")
-    return f"{_build_get_command(master_flags(cluster, host), '/redirect', 'credentials')} | sed -n {location}"
+    return f"{build_master_request(cluster, host, '/redirect')} | sed -n {location}"
 
 
 def master_address(cluster: Cluster, host: Host) -> str:
@@ -383,22 +383,12 @@ def _advertised_endpoint(flags: Mapping[str, str]) -> str:
 
 def build_master_metrics_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's master to `/metrics/snapshot`."""
-    return _build_get_command(master_flags(cluster, host), "/metrics/snapshot", "credentials")
-
-
-def build_agents_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints the response of the host's master to `/slaves`."""
-    return _build_get_command(master_flags(cluster, host), "/slaves", "credentials")
-
-
-def build_master_set_aside_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that lists the registry records that the host's master has skipped as unreadable."""
-    return _build_get_command(master_flags(cluster, host), "/set-aside", "credentials")
+    return build_master_request(cluster, host, "/metrics/snapshot")
 
 
 def build_frameworks_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's master to `/frameworks`."""
-    return _build_get_command(master_flags(cluster, host), "/frameworks", "credentials")
+    return build_master_request(cluster, host, "/frameworks")
 
 
 def build_master_request(cluster: Cluster, host: Host, path: str, *, body_variable: str = "") -> str:

@@ -328,7 +328,7 @@ class TestMarathon:
     def test_tls_and_credentials_where_the_flags_ask_for_them(self) -> None:
         flags = {"disable_http": "", "https_port": "9443", "http_credentials": "anna:secret"}
         cluster = replace(self.CLUSTER, marathon=replace(CLUSTER.marathon, flags=flags))
-        asked = marathon_service.build_metrics_query(cluster, self.HOSTS[0])
+        asked = marathon_service.build_get_command(cluster, self.HOSTS[0], "/metrics")
         assert "openssl s_client -quiet -connect 10.0.0.1:9443" in asked
         assert ". /usr/local/marathon/conf/credentials.env; " in asked
         assert "secret" not in asked
