@@ -250,8 +250,6 @@ def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
 
 def _advise_newer_inventory(cluster: Cluster) -> str:
     advice = f"get the current inventory, or write `secure: true` into {cluster.path.name}"
-    return (
-        advice
-        if has_secrets(cluster)
-        else f"{advice}. It also needs the certificates and passwords: {OBTAIN_SECRETS_ADVICE}"
-    )
+    if has_secrets(cluster):
+        return advice
+    return f"{advice}. It also needs the certificates and passwords: {OBTAIN_SECRETS_ADVICE}"

@@ -16,9 +16,8 @@ import shlex
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.problems import Problem
+from mesosctl.problems import Problem, merge_problems
 from mesosctl.support.text import list_some
 from mesosctl.tasks.mesos import tarball
 from mesosctl.tasks.mesos.flags import master_flags
@@ -30,7 +29,7 @@ REPLICATED_LOG = "replicated_log"
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    yield from _check_unreadable_files(facts)
+    yield from merge_problems(_check_unreadable_files(facts))
     yield from _check_registry_location(cluster, facts)
     yield from _check_dropped_masters(cluster, facts)
     yield from _check_unreached_masters(cluster, facts)
@@ -39,18 +38,15 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 def _check_unreadable_files(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse hosts with a configuration file that cannot be read, because the other checks need that file."""
-    hosts_by_path: dict[str, list[str]] = {}
     for name, host_facts in facts.items():
         for path in host_facts.mesos.unreadable_paths:
-            hosts_by_path.setdefault(path, []).append(name)
-    for path, names in hosts_by_path.items():
-        yield Problem(
-            "mesos-unread",
-            tuple(names),
-            f"{path} cannot be read, so this run might lose data",
-            "correct the file (`sh -n` shows the line), or remove it if Mesos and Marathon never ran on this host",
-            may_be_accepted=True,
-        )
+            yield Problem(
+                "mesos-unread",
+                (name,),
+                f"{path} cannot be read, so this run might lose data",
+                "correct the file (`sh -n` shows the line), or remove it if Mesos and Marathon never ran on this host",
+                may_be_accepted=True,
+            )
 
 
 def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -66,14 +62,15 @@ def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         if not host_facts or not current or not current.started:
             continue
 
-        old, new = _locate_current_registry(current), _locate_declared_registry(cluster, host, current.runtime)
+        old = _locate_registry(current.runtime, current.flags, current.zk_path)
+        new = _locate_declared_registry(cluster, host, current.runtime)
         if old == new or not old or _needs_no_move(old, new, host_facts):
             continue
         hosts_by_move.setdefault((old, new, current.runtime), []).append(host.name)
 
     for (old, new, runtime_kind), names in hosts_by_move.items():
         if old.startswith("/") and new.startswith("/"):
-            parent = shlex.quote(_get_parent_folder(new))
+            parent = shlex.quote(new.rpartition("/")[0])
             copy = f"mkdir -p {parent} && cp -a {shlex.quote(old)} {parent}/"
             fix = (
                 f"move it by hand, one master after the other, each with --limit HOST: `mesosctl stop-cluster`, "
@@ -92,11 +89,6 @@ def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> It
             fix,
             may_be_accepted=True,
         )
-
-
-def _locate_current_registry(current: ServiceConfiguration) -> str:
-    """Return where a master keeps its registry now."""
-    return _locate_registry(current.runtime, current.flags, current.zk_path)
 
 
 def _locate_declared_registry(cluster: Cluster, host: Host, runtime_kind: str) -> str:
@@ -123,10 +115,6 @@ def _needs_no_move(old: str, new: str, facts: Facts) -> bool:
     No move is needed if no registry exists at `old`, or if the operator has already copied the registry to `new`.
     """
     return old.startswith("/") and (old not in facts.mesos.registry_paths or new in facts.mesos.registry_paths)
-
-
-def _get_parent_folder(path: str) -> str:
-    return path.rpartition("/")[0]
 
 
 def _check_dropped_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

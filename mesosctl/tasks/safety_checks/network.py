@@ -71,19 +71,15 @@ def suggest_address_settings(cluster: Cluster, hosts: Sequence[Host], facts: Map
     return "\n".join(("write into the inventory where the other hosts reach it:", "    host_settings:", *lines))
 
 
-def check_addresses(
-    cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None
-) -> Iterator[Problem]:
+def check_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse hosts whose address is wrong, or is in `lost_hosts`, the inventory's list of blocked former hosts.
 
     All wrong addresses are reported in one problem, so that the suggested inventory lines can be pasted together. An
     installed host whose address is missing gets a problem of its own, without such lines.
 
-    `facts` is what the hosts of this run have reported. `servers` has the facts of the ZooKeeper, master and Marathon
-    hosts that are not part of this run. Those hosts are checked too, because their addresses would be written into the
-    configuration of the run's hosts.
+    `facts` should include the servers outside the run, because their addresses would be written into the configuration
+    of the run's hosts.
     """
-    facts = {**(servers or {}), **facts}
     reasons = {}
     for host in cluster.hosts:
         if host.name in facts and binds_address(cluster, host):

@@ -14,7 +14,7 @@ from mesosctl.problems import Problem, merge_problems
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    yield from _refuse_holds(cluster, facts)
+    yield from merge_problems(_refuse_holds(cluster, facts))
     yield from _refuse_removals(cluster, facts)
     yield from merge_problems(_refuse_replacements(facts))
 
@@ -38,19 +38,15 @@ def _refuse_replacements(facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _refuse_holds(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a refusal for each set of held packages."""
-    hosts_by_holds: dict[tuple[str, ...], list[str]] = {}
+    """Yield a refusal for each host on which held packages would have to change."""
     for host in cluster.hosts:
         if host.name in facts and (held := facts[host.name].packages.held):
-            hosts_by_holds.setdefault(held, []).append(host.name)
-
-    for held, names in hosts_by_holds.items():
-        yield Problem(
-            "package-held",
-            tuple(names),
-            f"the installation must change packages that are on hold: {', '.join(held)}",
-            f"run `apt-mark unhold {' '.join(held)}` there, or select other software in the inventory",
-        )
+            yield Problem(
+                "package-held",
+                (host.name,),
+                f"the installation must change packages that are on hold: {', '.join(held)}",
+                f"run `apt-mark unhold {' '.join(held)}` there, or select other software in the inventory",
+            )
 
 
 def _refuse_removals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

@@ -79,14 +79,8 @@ def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
         process.config == f"{CONF}/zoo.cfg"
         or process.unit == "zookeeper.service"
         or process.port in {"", *ports}
-        or process.data_dir in {"", *_list_declared_directories(cluster)}
+        or process.data_dir in {"", zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir}
     )
-
-
-def _list_declared_directories(cluster: Cluster) -> list[str]:
-    """Return the inventory's data directory, and also the log directory if the two differ."""
-    zookeeper = cluster.zookeeper
-    return list(dict.fromkeys((zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir)))
 
 
 def _get_inventory_key(cluster: Cluster, path: str) -> str:

@@ -61,11 +61,11 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
         old, new = set(ensemble), set(members)
         if not majorities_meet(old, new):
             next_step = _explain_next_step(old, new)
-            old_ids = _format_ids(old)
+            old_ids = format_ids(old)
             yield Problem(
                 "zookeeper-members",
                 (),
-                f"the ensemble has the servers {old_ids}, the inventory {_format_ids(new)}: in one step a majority of "
+                f"the ensemble has the servers {old_ids}, the inventory {format_ids(new)}: in one step a majority of "
                 "the new servers could elect a leader that has not seen the last commits",
                 f"{next_step}, bootstrap, then take the next step. `mesosctl bootstrap` without --limit does "
                 "that by itself if it reaches the hosts that leave: keep them in the inventory until then",
@@ -115,15 +115,14 @@ def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> I
         return
 
     for old in find_previous_ensembles(cluster, facts):
-        leaving = old - new
-        if leaving:
-            old_ids = _format_ids(old)
+        if leaving := old - new:
+            old_ids = format_ids(old)
             yield Problem(
                 "zookeeper-unfinished",
                 (),
                 f"an earlier change of ZooKeeper was interrupted, and servers {old_ids} have not all read it: to "
-                f"remove server {_format_ids(old - new)} now could lose the last commits",
-                f"run `mesosctl bootstrap` with the servers {_format_ids(old)} first, then remove one",
+                f"remove server {format_ids(leaving)} now could lose the last commits",
+                f"run `mesosctl bootstrap` with the servers {old_ids} first, then remove one",
                 may_be_accepted=True,
             )
             return
@@ -265,5 +264,5 @@ def _check_joining_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
             return
 
 
-def _format_ids(numbers: set[int]) -> str:
+def format_ids(numbers: set[int]) -> str:
     return ", ".join(str(number) for number in sorted(numbers))

@@ -15,6 +15,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
+from mesosctl.tasks.safety_checks.zookeeper_members import format_ids
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import get_server_data, majorities_meet
 
@@ -51,7 +52,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             continue
 
         has_majority = server_counts[frozenset(main_ensemble)] >= majority(len(main_ensemble))
-        own_ids, main_ids = _format_ids(own_ensemble), _format_ids(main_ensemble)
+        own_ids, main_ids = format_ids(own_ensemble), format_ids(main_ensemble)
         yield Problem(
             "zookeeper-members",
             (name,),
@@ -75,7 +76,3 @@ def _explain_rejoining(cluster: Cluster, name: str, facts: Facts) -> str:
         "set its data aside, and let it copy the ensemble's: "
         f"`mesosctl exec --limit {name} {shlex.quote(command)}`, then `mesosctl bootstrap`"
     )
-
-
-def _format_ids(numbers: set[int]) -> str:
-    return ", ".join(map(str, sorted(numbers)))
