@@ -677,12 +677,6 @@ def _(item: Account, index: int) -> str:
     return f"account {index} {_quote_words(item.name, item.home)}"
 
 
-@_compile_revert.register
-def _(item: Account, index: int) -> str:
-    # Accounts are never removed. The prelude's `say` prints a result line, here with the status `ok`.
-    return f"say {index} ok kept"
-
-
 @_compile_apply.register
 def _(item: Packages, index: int) -> str:
     local = f"local_source={_q(item.local_source)}; " if item.local_source else ""
@@ -709,10 +703,11 @@ def _(item: PackageVersions, index: int) -> str:
     return f"{_format_exports(item)}package_versions {index} {arguments}"
 
 
+@_compile_revert.register(Account)
 @_compile_revert.register(PackageProgram)
 @_compile_revert.register(PackageVersions)
-def _(item: PackageProgram | PackageVersions, index: int) -> str:
-    # These are never undone. `say` only prints the result line.
+def _(item: Account | PackageProgram | PackageVersions, index: int) -> str:
+    # These are never undone. The prelude's `say` only prints the result line.
     return f"say {index} ok kept"
 
 

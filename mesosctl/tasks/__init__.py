@@ -104,10 +104,7 @@ COMPONENT_NAMES = tuple(name for stage in STAGES for name in stage.components)
 
 def get_stage(name: str) -> Stage:
     """Return the stage with this name, or raise KeyError."""
-    for candidate in STAGES:
-        if candidate.name == name:
-            return candidate
-    raise KeyError(name)
+    return {stage.name: stage for stage in STAGES}[name]
 
 
 MODULES = {

@@ -5,7 +5,7 @@ ZooKeeper's URL.
 """
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Credentials, DeclaredCluster, Host, Role
+from mesosctl.model import Cluster, DeclaredCluster, Host, Role
 from mesosctl.model.addresses import AddressKind
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.user_account import UserAccount
@@ -70,7 +70,8 @@ def zookeeper_url(cluster: DeclaredCluster, path: str, *, login: bool = True) ->
     if not servers:
         return ""
 
-    user_info = _format_user_info(cluster.zookeeper.credentials if login else None)
+    credentials = cluster.zookeeper.credentials
+    user_info = f"{credentials.username}:{credentials.password.reveal()}@" if credentials and login else ""
     return f"zk://{user_info}{servers}{path}"
 
 
@@ -89,7 +90,3 @@ def has_generated_zookeeper_credentials(cluster: Cluster) -> bool:
     """Return whether mesosctl generated the ZooKeeper credentials itself, as it does for a secured cluster."""
     login = cluster.zookeeper.credentials
     return bool(login and cluster.vault and login.password.value == cluster.vault.zookeeper)
-
-
-def _format_user_info(credentials: Credentials | None) -> str:
-    return f"{credentials.username}:{credentials.password.reveal()}@" if credentials else ""

@@ -8,8 +8,6 @@ from mesosctl.resources.types import Block, File, FileReverted, Resource
 
 def omit_unmanaged_files(cluster: Cluster, resources: Iterable[Resource]) -> list[Resource]:
     """Return the resources without those that would write, restore or remove an unmanaged file."""
-    if not cluster.unmanaged_files:
-        return list(resources)
     return [
         resource
         for resource in resources

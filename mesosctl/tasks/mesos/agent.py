@@ -119,11 +119,6 @@ def _build_task_stopper(facts: Facts) -> list[Resource]:
     ]
 
 
-def _find_folders_in_use(facts: Facts) -> Folders:
-    """Return the work_dir in the agent's current configuration, which may differ from the inventory's."""
-    return Folders(data=service.list_work_dirs(facts.mesos.agent))
-
-
 def _build_registration_script(cluster: Cluster, host: Host) -> str:
     return f"if {service.build_registration_check(cluster, host)}; then tell registered yes; fi\n"
 
@@ -219,10 +214,6 @@ def find_memory_warnings(hosts: Iterable[HostStatus]) -> Iterator[Problem]:
             yield Problem(TOO_SMALL, (host.host,), text, fix, title="tasks hold the servers' memory")
 
 
-def _is_registered(state: AgentState) -> bool:
-    return state.registered
-
-
 def _describe_open_access(cluster: Cluster, host: Host) -> str:
     """Return what anyone can do through this agent without a password, or "" if the agent's API requires a password.
 
@@ -243,17 +234,16 @@ COMPONENT = Component(
     removal_modules=("mesos", "mesos_service", "task_ports"),
     folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),  # the files that the agent creates in those folders
-    folders_in_use=_find_folders_in_use,
+    folders_in_use=lambda facts: Folders(data=service.list_work_dirs(facts.mesos.agent)),
     log=lambda cluster: service.log_file(cluster, service.AGENT),
     describe_open_access=_describe_open_access,
     before_reset=_build_task_stopper,
-    # How `status` examines an agent. In the JSON output, the field `registered` has the result of `_is_registered`.
     probe=Probe(
         key="registered",
         ask=_build_status_script,
         ask_briefly=_build_registration_script,
         read=_parse_status,
         problems=_find_problems,
-        document=_is_registered,
+        document=lambda state: state.registered,
     ),
 )

@@ -264,11 +264,6 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     return leftovers
 
 
-def _find_folders_in_use(facts: Facts) -> Folders:
-    """Return the work_dir in the master's current configuration, which may differ from the inventory's."""
-    return Folders(data=service.list_work_dirs(facts.mesos.master))
-
-
 def _describe_open_access(cluster: Cluster, host: Host) -> str:
     """Return what anyone can do at this master without credentials, or "" if the master requires credentials.
 
@@ -291,7 +286,7 @@ COMPONENT = Component(
     removal_modules=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer a master
     folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),  # the files that the master creates in those folders
-    folders_in_use=_find_folders_in_use,
+    folders_in_use=lambda facts: Folders(data=service.list_work_dirs(facts.mesos.master)),
     log=lambda cluster: service.log_file(cluster, service.MASTER),
     leftovers=_list_leftovers,
     # `mesosctl reset` deletes the unpacked releases last, when nothing needs them any more.

@@ -10,14 +10,9 @@ from mesosctl.resources.types import File, FileReverted
 SCRIPTS = {
     "sbin/mesos-daemon.sh": "mesos-daemon.sh",
     **{
-        f"sbin/mesos-{verb}-{name}.sh": f"mesos-{verb}-{source}.sh"
+        f"sbin/mesos-{verb}-{name}.sh": f"mesos-{verb}-{name.replace('slaves', 'agents')}.sh"
         for verb in ("start", "stop")
-        for name, source in {
-            "cluster": "cluster",
-            "masters": "masters",
-            "agents": "agents",
-            "slaves": "agents",
-        }.items()
+        for name in ("cluster", "masters", "agents", "slaves")
     },
 }
 """Maps each script's path below `mesos.prefix` to the name of the bundled script that is installed there.

@@ -124,7 +124,7 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     """
     # mesosctl keeps the marker file `dirty/zookeeper` while the server needs a restart. zoo.cfg may already enable TLS
     # then, but the running server has not read that setting. So the test uses no TLS while the marker exists.
-    refuses = service.build_session_refusal_test(cluster, "_srvr", restart_marker=f"{STATE_DIR}/dirty/zookeeper")
+    refuses = service.build_session_refusal_test(cluster, restart_marker=f"{STATE_DIR}/dirty/zookeeper")
     return f"{_build_mode_script(cluster, host)}if {refuses}; then tell refuses_sessions yes; fi\n"
 
 

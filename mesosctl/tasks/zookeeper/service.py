@@ -66,10 +66,10 @@ def build_four_letter_command(cluster: Cluster, word: str) -> str:
     return f"timeout 5 bash -c {sh(script)} 2>/dev/null"
 
 
-def build_session_refusal_test(cluster: Cluster, variable: str, *, restart_marker: str = "") -> str:
+def build_session_refusal_test(cluster: Cluster, *, restart_marker: str = "") -> str:
     """Return a shell command that succeeds if the local server has answered `srvr`, but does not open a session.
 
-    `variable` is the name of the shell variable with the reply to `srvr`.
+    The shell variable `_srvr` must have the reply to `srvr`.
 
     If no client has written to the ensemble yet, the command fails without trying a session. A session would leave
     transactions in the log, and mesosctl's checks against data loss would mistake those for real data.
@@ -84,7 +84,7 @@ def build_session_refusal_test(cluster: Cluster, variable: str, *, restart_marke
     if restart_marker:
         find_server += f"; [ ! -e {sh(restart_marker)} ] || tls="
     # Succeed if the ensemble has client data, and opening a session fails.
-    return f"{{ {session.build_in_use_test(variable)} && ! {session.build_session_test(find_server)}; }}"
+    return f"{{ {session.IN_USE_TEST} && ! {session.build_session_test(find_server)}; }}"
 
 
 def _build_member_query(cluster: Cluster, host: Host) -> str:
@@ -117,7 +117,7 @@ def _build_ready_test(cluster: Cluster, host: Host) -> str:
     configuration. So in an ensemble of two, a server also counts as ready if it is waiting for a quorum while the other
     server serves.
     """
-    refuses = build_session_refusal_test(cluster, "_srvr")
+    refuses = build_session_refusal_test(cluster)
     # Ready means that the reply to `srvr` has a mode, and that the server does not refuse sessions.
     ready = (
         f"""{{ _srvr=$({build_srvr_command(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""

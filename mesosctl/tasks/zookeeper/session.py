@@ -18,6 +18,11 @@ MAX_NODES_WHEN_EMPTY = 5
 Callers must open no session on such an ensemble. A session leaves transactions in the log, and mesosctl's checks
 against data loss would mistake those transactions for real data.
 """
+# The first expansion drops everything up to "Node count: ". The second keeps only the digits that follow.
+IN_USE_TEST = (
+    f'{{ _nodes=${{_srvr##*Node count: }}; [ "${{_nodes%%[!0-9]*}}" -gt {MAX_NODES_WHEN_EMPTY} ] 2>/dev/null; }}'
+)
+"""A shell command that succeeds if clients have created znodes, according to the reply to `srvr` in `$_srvr`."""
 _TEST_TIMEOUT_SECONDS = 15
 _SESSION_TIMEOUT_MS = 10_000
 _CLOSE_SESSION = -11
@@ -59,13 +64,3 @@ def build_session_test(locate_server: str) -> str:
     """
     script = "; ".join((locate_server, *_OPEN_AND_CLOSE_SESSION))
     return f"timeout {_TEST_TIMEOUT_SECONDS} bash -c {sh(script)} 2>/dev/null"
-
-
-def build_in_use_test(variable: str) -> str:
-    """Return a shell command that succeeds if clients have created znodes.
-
-    It reads the number of znodes from the reply to `srvr` in the shell variable named `variable`.
-    """
-    # The first expansion drops everything up to "Node count: ". The second keeps only the digits that follow.
-    count = f"_nodes=${{{variable}##*Node count: }}"
-    return f'{{ {count}; [ "${{_nodes%%[!0-9]*}}" -gt {MAX_NODES_WHEN_EMPTY} ] 2>/dev/null; }}'

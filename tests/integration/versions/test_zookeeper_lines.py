@@ -153,7 +153,7 @@ def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server],
         with server.client() as client:
             client.sync("/")
             assert client.get("/mesos/log/replicas/1")[0] == b"kept"
-        refuses_sessions = service.build_session_refusal_test(server.cluster, "_srvr")
+        refuses_sessions = service.build_session_refusal_test(server.cluster)
         probe = f"_srvr=$({service.build_srvr_command(server.cluster)}); ! {refuses_sessions}"
         before = server.sh(service.build_srvr_command(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
         assert server.sh(probe).returncode == 0

@@ -255,7 +255,7 @@ def test_an_agent_without_its_docker_engine_is_not_green():
     ],
 )
 def test_an_empty_ensemble_gets_no_session(srvr, in_use):
-    command = f"said='{srvr}'; {session.build_in_use_test('said')}"
+    command = f"_srvr='{srvr}'; {session.IN_USE_TEST}"
     assert (subprocess.run(["sh", "-c", command], check=False).returncode == 0) is in_use
 
 
