@@ -19,7 +19,7 @@ from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
-from mesosctl.tasks.common import runtime_programs, set_aside
+from mesosctl.tasks.common import set_aside
 from mesosctl.tasks.common.local_http import pack_output
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.marathon import configuration, diagnoses, service
@@ -259,7 +259,6 @@ def _describe_open_access(cluster: Cluster, host: Host) -> str:
 COMPONENT = Component(
     role=Role.MARATHON,
     service=configuration.NAME,
-    program=runtime_programs.MARATHON,
     title="Marathon",
     # The stage of `bootstrap` that starts the service.
     stage="marathons",

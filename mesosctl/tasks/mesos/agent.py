@@ -20,7 +20,7 @@ from mesosctl.shared.marathon_model.answers.set_aside import FOLDER_MISSING, RES
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import MAX_LISTED_NAMES, printable
 from mesosctl.tasks import memory
-from mesosctl.tasks.common import runtime_programs, set_aside
+from mesosctl.tasks.common import set_aside
 from mesosctl.tasks.common.local_http import pack_output
 from mesosctl.tasks.common.notes import make_note
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -226,7 +226,6 @@ def _describe_open_access(cluster: Cluster, host: Host) -> str:
 COMPONENT = Component(
     role=Role.AGENT,
     service=service.AGENT,
-    program=runtime_programs.AGENT,
     title="Agents",
     stage="agents",  # the stage of `bootstrap` that starts the service
     group="mesos_agent",  # the name of the group and of the role in Ansible

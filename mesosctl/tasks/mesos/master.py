@@ -19,7 +19,7 @@ from mesosctl.resources.types import Resource
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
-from mesosctl.tasks.common import runtime_programs, set_aside
+from mesosctl.tasks.common import set_aside
 from mesosctl.tasks.common.local_http import pack_output, unpack_json_object
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
@@ -279,7 +279,6 @@ def _describe_open_access(cluster: Cluster, host: Host) -> str:
 COMPONENT = Component(
     role=Role.MASTER,
     service=service.MASTER,
-    program=runtime_programs.MASTER,
     title="Masters",
     stage="masters",  # the stage of `bootstrap` that starts the service
     group="mesos_master",  # the name of the group and of the role in Ansible

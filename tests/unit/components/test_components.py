@@ -24,8 +24,9 @@ from mesosctl.tasks.system import needrestart
 
 ROOT = Path(mesosctl.__file__).parents[1]
 FACTS = make_typical_facts("debian")
-WITH_PROGRAM = [component for component in COMPONENTS if component.program]
-WITH_LOGIN = [component for component in WITH_PROGRAM if component.program.login]
+PROGRAMS = {program.role: program for program in runtime_programs.ALL}
+WITH_PROGRAM = [component for component in COMPONENTS if component.role in PROGRAMS]
+WITH_LOGIN = [component for component in WITH_PROGRAM if PROGRAMS[component.role].login]
 
 
 def for_all(chosen):
@@ -63,7 +64,7 @@ def test_services_start_in_the_order_of_the_stages():
 
 
 def test_every_program_of_the_runtime_belongs_to_one_component():
-    assert sorted(component.program.path for component in WITH_PROGRAM) == sorted(
+    assert sorted(PROGRAMS[component.role].path for component in WITH_PROGRAM) == sorted(
         program.path for program in runtime_programs.ALL
     )
 
@@ -113,15 +114,16 @@ class TestComponent:
 
 @for_all(WITH_PROGRAM)
 def test_a_program_exists_and_has_the_role_and_service_of_its_component(component):
-    assert (component.program.role, component.program.service) == (component.role, component.service)
-    assert importlib.util.find_spec(f"{component.program.module}.__main__")
+    program = PROGRAMS[component.role]
+    assert (program.role, program.service) == (component.role, component.service)
+    assert importlib.util.find_spec(f"{program.module}.__main__")
 
 
 @for_all(WITH_LOGIN)
 def test_a_login_is_on_its_host_and_known_to_marathon_and_no_user_can_take_it(component, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     secured = loaded(secure=True).cluster
-    host, login = secured.hosts[0], component.program.login
+    host, login = secured.hosts[0], PROGRAMS[component.role].login
     name = login.name_on(host)
     in_stage = tasks.resources_of(tasks.get_stage(component.stage), secured, host, FACTS)
     credential = f"{name}:{secured.vault.derive_passwords(name)[0]}"
