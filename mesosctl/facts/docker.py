@@ -185,11 +185,7 @@ def get_declared_root(cluster: Cluster, host: Host) -> str:
 
 
 def read(answer: PrintedValues) -> DockerFacts:
-    """Parse the output of `facts/docker.sh`, which consists of `KEY VALUE` lines.
-
-    `answer.first(key)` returns the first value for a key, or "". `all` returns all the values, and `pairs` splits each
-    value at its first space.
-    """
+    """Parse the output of `facts/docker.sh`, which consists of `KEY VALUE` lines."""
     package, _, package_version = answer.first("docker_package").partition(" ")
     # A daemon whose containers or units cannot be listed counts as not responding, so its values are left empty.
     state = "" if answer.first("docker_client_failed") else answer.first("docker_info")

@@ -215,11 +215,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> ZooKeeperFacts:
-    """Parse the output of `facts/zookeeper.sh`, which consists of `KEY VALUE` lines.
-
-    `answer.first(key)` returns the first value for a key, or "". `all` returns all the values, and `pairs` splits each
-    value at its first space.
-    """
+    """Parse the output of `facts/zookeeper.sh`, which consists of `KEY VALUE` lines."""
     config, _, ours = answer.first("zookeeper_config").partition(" ")
     mode, version, *_ = [*answer.first("zookeeper_answer").split(" "), ""]
     records = frozenset(path for _, path in answer.pairs("zookeeper_record"))

@@ -100,7 +100,6 @@ def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[
     for rule in sorted(allowing_rules - set(firewall.added)):
         if rule.source not in (ANY_IPV4, ANY_IPV6):
             continue
-        # A rule's `store` says where the rule is kept: in ufw, or in firewalld's runtime or permanent configuration.
         if rule.store == UFW:
             yield FirewallGap(rule.ports, f"a rule of ufw for {rule.ports}", "delete that rule")
         elif rule.store == RUNTIME and rule.zone in zone_names:

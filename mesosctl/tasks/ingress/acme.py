@@ -103,7 +103,6 @@ def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Pr
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"
         message = f"{_describe_certificate(first)}{also}: {first.reason}; next attempt at {retry}"
-        # The empty tuple means that the problem names no particular machines.
         yield Problem(CAUSE, (), printable(message), _FIXES.get(first.failure, ""))
 
     if remaining_names := sum(len(group) for group in groups[_MAX_REPORTED_REASONS:]):

@@ -104,10 +104,7 @@ class MarathonHealth:
         return len(self.leaders) == 1 and not self.missing and self.subscribed is not False
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return Marathon's line in the summary of `status`.
-
-        `unasked` has the names of the hosts that `status` could not query.
-        """
+        """Return Marathon's line in the summary of `status`."""
         if not self.leaders:
             return describe_leaderless(self.missing, unasked)
         standbys = describe_followers(len(self.followers), len(self.followers) + len(self.missing), "standby")
@@ -188,7 +185,6 @@ def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHe
     if not statuses:
         return None
 
-    # Sort the Marathon hosts into leaders, followers and missing hosts.
     election = classify_members(Role.MARATHON, statuses)
     leader_report = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
     leader = leader_report if isinstance(leader_report, MarathonState) else MarathonState(standing="")
@@ -260,19 +256,14 @@ COMPONENT = Component(
     role=Role.MARATHON,
     service=configuration.NAME,
     title="Marathon",
-    # The stage of `bootstrap` that starts the service.
     stage="marathons",
-    # The name of the group and of the role in Ansible.
     group="marathon",
     removal_modules=("marathon",),
     folders=lambda cluster, host: Folders(logs=(cluster.mesos.log_dir,)),
-    # Patterns for the files that Marathon creates in those folders.
     entries=Entries(logs=LOG_ENTRIES),
     log=configuration.log_file,
     describe_open_access=_describe_open_access,
     leftovers=_list_leftovers,
-    # How `status` examines Marathon. The keys and the documents are for the JSON output: `key` and `document` describe
-    # one host, and `summary_key` and `summary_document` describe the cluster.
     probe=Probe(
         title="Marathon",
         key="marathon",

@@ -135,7 +135,6 @@ def _build_keystore(cluster: Cluster, host: Host) -> Resource:
     # and `ascend` use only to report errors.
     record_if_new = f"{{ [ -e {file} ] || record {manifest_line}; }}"
     write = f"printf %s {certificate.keystore} | base64 -d >{file}.new && chmod 600 {file}.new"
-    # On the host, `apply` runs only if `check` fails. `revert` runs when mesosctl uninstalls the host.
     return FileCommand(
         name=f"keystore {path}",
         purpose=MARATHON_FILE,

@@ -227,12 +227,11 @@ COMPONENT = Component(
     role=Role.AGENT,
     service=service.AGENT,
     title="Agents",
-    stage="agents",  # the stage of `bootstrap` that starts the service
-    group="mesos_agent",  # the name of the group and of the role in Ansible
-    # The modules that uninstall it from a host that is no longer an agent.
+    stage="agents",
+    group="mesos_agent",
     removal_modules=("mesos", "mesos_service", "task_ports"),
     folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
-    entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),  # the files that the agent creates in those folders
+    entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=lambda facts: Folders(data=service.list_work_dirs(facts.mesos.agent)),
     log=lambda cluster: service.log_file(cluster, service.AGENT),
     describe_open_access=_describe_open_access,

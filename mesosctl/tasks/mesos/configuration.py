@@ -102,10 +102,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_agent_renewal(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the command that makes an existing agent forget its id, or nothing if the agent can keep the id.
-
-    An agent cannot keep its id through certain changes of its flags. It must then register as a new agent.
-    """
+    """Return the command that makes an existing agent forget its id, or nothing if the agent can keep the id."""
     if not host.has(Role.AGENT) or not facts.mesos.agent:
         return []
     return agent_identity.build_renewal_resources(cluster, host, facts, flags.agent_flags(cluster, host, facts))

@@ -1,11 +1,7 @@
 """Declares the directories that Mesos masters and agents write to: `log_dir`, `work_dir` and an agent's data disks.
 
 The constants `*_ENTRIES` are shell patterns for what the services create in these directories. When mesosctl deletes a
-service's data, it deletes only what matches these patterns. A pattern for a directory has one of three forms:
-
-    name/          the directory, with all its contents
-    name/+marker   the same, but only if the directory contains a file `marker`
-    name/-         the directory, but only if it is empty
+service's data, it deletes only what matches these patterns. `Directory.entries` explains their forms.
 """
 
 from pathlib import PurePosixPath

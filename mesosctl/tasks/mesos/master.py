@@ -227,7 +227,6 @@ def judge_masters(cluster: Cluster, hosts: Sequence[HostStatus]) -> MastersHealt
     if not statuses:
         return None
 
-    # Sort the masters into leaders, followers and missing hosts.
     election = classify_members(Role.MASTER, statuses)
     leader_report = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
     leader = leader_report if isinstance(leader_report, MasterState) else MasterState(standing="")
@@ -280,19 +279,17 @@ COMPONENT = Component(
     role=Role.MASTER,
     service=service.MASTER,
     title="Masters",
-    stage="masters",  # the stage of `bootstrap` that starts the service
-    group="mesos_master",  # the name of the group and of the role in Ansible
-    removal_modules=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer a master
+    stage="masters",
+    group="mesos_master",
+    removal_modules=("mesos", "mesos_service"),
     folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
-    entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),  # the files that the master creates in those folders
+    entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=lambda facts: Folders(data=service.list_work_dirs(facts.mesos.master)),
     log=lambda cluster: service.log_file(cluster, service.MASTER),
     leftovers=_list_leftovers,
     # `mesosctl reset` deletes the unpacked releases last, when nothing needs them any more.
     after_reset=lambda: [releases.build_removal_of_all_releases()],
     describe_open_access=_describe_open_access,
-    # How `status` examines the masters. `key` and `summary_key` are the fields of one master and of all masters in the
-    # JSON output.
     probe=Probe(
         title="Mesos",
         key="master",
@@ -302,7 +299,6 @@ COMPONENT = Component(
         read=parse_status,
         judge=judge_masters,
         problems=lambda state: state.set_aside,
-        # Converts a `MasterState` for the JSON output of `status`.
         document=set_aside.make_document,
     ),
 )

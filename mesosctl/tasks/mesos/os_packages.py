@@ -67,8 +67,6 @@ def _build_apt_repository(cluster: Cluster, facts: Facts, url: str, key_url: str
             install_signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True)
         )
 
-    # `render` looks up the template by the path of the file to write. When the file changes, `notify` marks apt's
-    # package lists as outdated, so that the next installation runs `apt-get update` first.
     content = render(APT_SOURCE_FILE, address=url, gpg_key=key_path)
     return [*desired, File(path=APT_SOURCE_FILE, content=content, notify=("apt-lists",))]
 

@@ -267,9 +267,6 @@ def _link_release_part(
 ) -> Command:
     """Return the resource that links the files of one part of a release into `prefix`, and removes outdated links.
 
-    The resource consists of shell scripts. `apply` runs if `check` fails, and `revert` runs when mesosctl uninstalls
-    the host.
-
     `is_unpacked` means that mesosctl has unpacked the release itself. Only in that case does `revert` remove the links.
     With `must_exist`, the resource fails if the release has none of these files.
 

@@ -17,10 +17,7 @@ _IS_OUR_LINK = '[ -L "$path" ] && recorded "linked $path"'
 
 
 def link_programs(prefix: str) -> Command:
-    """Return the command that creates a link in `sbin` for each program that is only in `bin`.
-
-    Its `apply` runs on the host only if its `check` fails.
-    """
+    """Return the command that creates a link in `sbin` for each program that is only in `bin`."""
     link = 'parents "$path" && record "linked $path" && ln -sfn "../bin/$name" "$path" || exit 1'
     return Command(
         name=_format_resource_name(prefix),

@@ -19,11 +19,7 @@ GROUP_ACCOUNT = "mesosctl group account"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that create the accounts on an agent's host, and that later delete them.
-
-    The `Command` resources in the list do nothing during an installation. When mesosctl uninstalls the host, it runs
-    the `revert` of each command whose `revert_if` succeeds.
-    """
+    """Return the resources that create the accounts on an agent's host, and that later delete them."""
     if not host.has(Role.AGENT):
         return []
     agent = cluster.agent(host)

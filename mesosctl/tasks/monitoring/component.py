@@ -79,11 +79,7 @@ class MonitoringHealth:
         return not self.missing and not self.undelivering
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the summary that `mesosctl status` prints.
-
-        `unasked` has the hosts that could not be queried. `status` passes it to every `describe`, but it is unused
-        here.
-        """
+        """Return the summary that `mesosctl status` prints."""
         if not self.address:
             return Description("not ready", level="bad", missing=self.missing)
 
@@ -240,16 +236,13 @@ COMPONENT = Component(
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
-    # The modules that Ansible must apply in order to remove the service from a host that has lost the role. Monitoring
-    # needs no such modules, because Ansible applies its monitoring role to every host anyway.
+    # Ansible applies its monitoring role to every host anyway.
     removal_modules=(),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",
     leftovers=_list_leftovers,
-    # How `status` examines monitoring. `key` and `summary_key` are the fields of one host and of all hosts in the JSON
-    # output.
     probe=Probe(
         title="Monitoring",
         key="prometheus",

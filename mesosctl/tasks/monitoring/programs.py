@@ -35,10 +35,7 @@ DATA_ENTRIES = (
     "queries.active",
     f"{ALERTMANAGER_DATA}/",
 )
-"""Shell patterns for the files and directories that Prometheus and Alertmanager create in `monitoring.data_dir`.
-
-`name/` is a directory with all its contents. `name/+file` matches such a directory only if it contains that file.
-"""
+"""Shell patterns for the files and directories that Prometheus and Alertmanager create in `monitoring.data_dir`."""
 
 
 class Software(NamedTuple):

@@ -112,10 +112,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that install and start the node exporter.
-
-    `access.is_protected` tells whether monitoring uses TLS and passwords. If so, the exporter requires both.
-    """
+    """Return the resources that install and start the node exporter."""
     settings = cluster.settings(Monitoring)
     unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
     # The template adds all services whose names match `mesos-*`.

@@ -29,7 +29,6 @@ def has_line(host: Host) -> bool:
     that change from all programs on the hosts, including ssh.
     """
     is_resolved = is_in_dns(host) and host.name == host.entry
-    # A "foreign address" is a public or loopback address that only mesosctl's SSH connection uses.
     is_name = not (is_address(host.name) or is_named_after_ssh_only_address(host))
     return is_address(host.address) and is_name and not is_resolved
 

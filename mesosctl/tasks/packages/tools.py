@@ -49,10 +49,7 @@ NOT_IN_MINIMAL = {"debian": ("xz", "bzip2"), "redhat": ("tar", "gzip", "find", "
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the desired state "these packages are installed" for the missing tools, or nothing if no tool is missing.
-
-    `may_go_early` lets mesosctl add the packages to an earlier transaction of the package manager, which saves time.
-    """
+    """Return the packages of the missing tools, or nothing if no tool is missing."""
     names = missing_packages(cluster, facts)
     if not names or not facts.package_manager:
         return []

@@ -61,8 +61,6 @@ for _key in http_proxy https_proxy ftp_proxy no_proxy; do
 done
 """
 
-# The part of `proxy test` that runs curl. The shell function `run` runs curl without a network, so curl fails. `saw`
-# reports curl's output, which shows whether curl tried to reach the server or the proxy.
 _TRY_CURL = r"""
 try_curl() { run curl -sv -o /dev/null --max-time 5 "$1" | saw curl "$1"; }
 """

@@ -83,14 +83,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def _check_identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield a refusal if an agent could not keep its id, its persistent volumes or its running tasks.
 
-    `plan_reconfiguration` decides the agent's `Fate` under its new flags:
-
-        STAYS      it keeps its id and its tasks
-        DRAINED    it keeps its id and its volumes, but its tasks would not survive
-        RENEWED    it becomes a new agent, which is allowed if it has neither tasks nor volumes
-        SEPARATED  its host is a copy of another host, so it becomes a new agent; this needs `--accept`
-
-    The result has a `former_name` if the agent is renewed because both its name and its address have changed.
+    An agent may be renewed if it has neither tasks nor volumes. Separating a copy of another host needs `--accept`.
     """
     if facts.mesos.agent is None:
         return

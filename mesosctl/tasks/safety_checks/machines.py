@@ -58,8 +58,6 @@ def check_changed_entries(
     """
     clones: list[Problem] = []
     lines_by_host: dict[str, str] = {}
-    # `find_successors` pairs each member whose entry has left the inventory with the host that now claims to be that
-    # member.
     for member, host in members.find_successors(cluster, facts):
         if host.name in facts and _is_clone(facts[host.name], former_facts.get(member.address)):
             clones.append(_make_clone_refusal(member, host))

@@ -55,7 +55,6 @@ def find_refusals(
     )
     undone_by_address = {change.address: change for change in undone if change.name not in leaving}
 
-    # Members that the inventory no longer lists.
     for member in members.find_unlisted(cluster, facts):
         if member.name in leaving:
             continue

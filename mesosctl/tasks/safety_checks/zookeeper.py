@@ -50,7 +50,6 @@ def _check_foreign_server(cluster: Cluster, host: Host, facts: Facts) -> Iterato
             )
             return
 
-    # `find_place_before_move` returns None unless the server has data that mesosctl would move or give to another user.
     if not server.ours and zookeeper_place.find_place_before_move(cluster, facts) is not None:
         yield Problem(
             "zookeeper-foreign",

@@ -21,11 +21,7 @@ TITLE = "Java"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resource that installs Java, or an empty list if the host gets no Java.
-
-    `may_go_early` allows Java to be installed together with the packages of an earlier step, which saves a run of the
-    package manager.
-    """
+    """Return the resource that installs Java, or an empty list if the host gets no Java."""
     package = _choose_package(cluster, host, facts)
     if not is_needed(cluster, host, facts) or package == "none" or not facts.package_manager:
         return []

@@ -98,11 +98,7 @@ class Ensemble:
         return self.verdict is EnsembleVerdict.HEALTHY
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail.
-
-        `unasked` has the hosts that could not be queried. `status` passes it to every `describe`, but it is unused
-        here.
-        """
+        """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail."""
         details = []
         if self.leaders:
             followers = describe_followers(len(self.followers), self.members - len(self.leaders), "follower")
@@ -227,21 +223,17 @@ COMPONENT = Component(
     title="ZooKeeper",
     stage="zookeeper",
     group="zookeeper",
-    # The steps of `bootstrap` that remove the server from a host which has lost the role.
     removal_modules=("zookeeper",),
     folders=lambda cluster, host: _get_declared_folders(cluster),
-    # Patterns for the server's own files in those folders. Nothing else there is ever deleted.
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_get_folders_in_use,
     log=service.log_file,
-    # What anyone who can connect may do without a password. The text is used in a security warning.
     describe_open_access=lambda cluster, host: (
         "" if cluster.zookeeper.credentials else "change any app, and which master leads"
     ),
     leftovers=_list_leftovers,
     probe=Probe(
         title="ZooKeeper",
-        # The keys of a server's state and of the ensemble's health in the JSON output of `status`.
         key="member",
         summary_key="ensemble",
         ask=build_status_script,

@@ -149,10 +149,7 @@ def _build_myid_file(host: Host, server_place: Mapping[str, str]) -> File:
 
 
 def _build_directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
-    """Return the server's directories for data and for logs.
-
-    Each directory has `entries`, which are patterns for the files that belong to ZooKeeper.
-    """
+    """Return the server's directories for data and for logs."""
     zookeeper = cluster.zookeeper
     data_paths = (zookeeper.data_dir, zookeeper.data_log_dir)
     paths_in_use = (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)

@@ -37,7 +37,6 @@ class Minority:
 
     def to_problem(self, cluster: Cluster) -> Problem:
         """Return the problem that describes this state to the operator, with advice on how to recover."""
-        # `host_list` shortens a list of names to about the given number of characters.
         what = (
             f"{host_list(self.empty, 60)} {'has' if len(self.empty) == 1 else 'have'} lost ZooKeeper's data. They are "
             f"still on {host_list(self.survivors, 60)}, but a quorum needs {self.quorum} servers, and empty ones could "

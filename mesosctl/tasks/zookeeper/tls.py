@@ -79,7 +79,7 @@ def build_files(cluster: Cluster, host: Host) -> list[Resource]:
 
     identity = cluster.vault.hosts[host.name].identity
     user = cluster.zookeeper.user
-    notify = ("zookeeper",)  # the service to restart when a file changes
+    notify = ("zookeeper",)
     keystore = identity.key + identity.certificate
     return [
         File(path=KEYSTORE, content=keystore, mode="0600", owner=user, group=user, secret=True, notify=notify),

@@ -148,9 +148,6 @@ def _parse_gitconfig(text: str, *, has_our_block: bool = False) -> Iterator[Sett
             yield replace(setting, value=value, overrides=not follows_ours, is_program=True)
 
 
-# The part of `proxy show` that reads git's settings. It uses functions of the surrounding script: `has` tests whether a
-# program is installed, `as_login` runs a command with the variables of root's login shell, and `tell` and `setting`
-# each report a value to mesosctl.
 _SHOW_SCRIPT = r"""
 if has git; then
 	tell tool git
@@ -164,9 +161,6 @@ if has git; then
 fi
 """
 
-# The part of `proxy test` that runs git, for http(s):// and for git:// addresses. The shell function `run` runs git
-# without a network, so git fails. `saw` reports git's output, which shows whether git tried to reach the server or the
-# proxy.
 _TRY_GIT = r"""
 try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-remote "$1" | saw git "$1"; }
 """

@@ -219,8 +219,6 @@ def _find_settings(text: str) -> Iterator[Setting]:
             yield Setting(subject=protocol.lower(), value=url, key_span=(0, 0), value_span=(0, 0), remedy=Remedy.EMPTY)
 
 
-# The part of `proxy show` that sends root's settings.xml. The shell function `tell KEY VALUE` reports a value to
-# mesosctl, and `has` tests whether a program is installed.
 _SHOW_SCRIPT = r"""
 if [ -f "$home/.m2/settings.xml" ]; then send maven <"$home/.m2/settings.xml"; fi
 if has mvn; then tell tool maven; fi

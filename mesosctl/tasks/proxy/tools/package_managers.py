@@ -50,11 +50,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
-    """Return the desired state of mesosctl's file for apt: written, or removed if apt gets no proxy.
-
-    If the file changes, `notify` marks apt's package lists as outdated, so that the next installation runs `apt-get
-    update` first.
-    """
+    """Return the desired state of mesosctl's file for apt: written, or removed if apt gets no proxy."""
     content = render_apt_conf(cluster, facts.proxy_files.apt_hosts, no_proxy.list_own_names(cluster, facts.proxy_files))
     if not content:
         return FileReverted(path=APT_CONF, notify=("apt-lists",))
