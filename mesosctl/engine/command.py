@@ -30,8 +30,6 @@ class CommandResult:
 
     status: int
     """The command's exit status."""
-    newline: bool
-    """Whether the output ended with a newline, or was empty."""
     errors: str
     """The command's standard error. It is "" if standard error was merged into the output."""
 
@@ -49,7 +47,7 @@ def run_command(
     connection.run(_wrap_command(command, nonce, joined=joined), output.handle_line, timeout=timeout)
     if output.status is None:
         raise make_connection_lost_error(host)
-    return CommandResult(output.status, output.empty, "\n".join(output.errors))
+    return CommandResult(output.status, "\n".join(output.errors))
 
 
 def _wrap_command(command: str, nonce: str, *, joined: bool) -> str:
@@ -84,12 +82,12 @@ class _OutputParser:
         self._begun = False
         self._is_in_errors = False
         self.errors: list[str] = []
-        self.empty = False
+        self._empty = False
         """Whether the last line of output was empty, and has been held back.
 
         `_wrap_command` prints a newline before the marker that follows the output. If the command's output already ends
         with a newline, this adds an empty line that the command did not print. So an empty line is passed to `on_line`
-        only when more output follows. At the end, this flag therefore tells whether the output ended with a newline.
+        only when more output follows.
         """
         self.status: int | None = None
 
@@ -106,8 +104,8 @@ class _OutputParser:
         elif line == self._errors:
             self._is_in_errors = True
         else:
-            if self.empty:
+            if self._empty:
                 self._on_line("")
-            self.empty = not line
+            self._empty = not line
             if line:
                 self._on_line(line)

@@ -158,14 +158,6 @@ class ClusterLock:
         else:
             self.certainly_locked.add(host.name)
 
-    def warn_of_waiting(self, host: Host, holder: str) -> None:
-        """Tell the operator that we are waiting for an interrupted run, whose shell program still runs on `host`.
-
-        `holder` is the description of that run, as the host has printed it.
-        """
-        leftover = Holder.parse(holder)
-        self.warn(f"{host.name}: waiting up to 2 minutes for {leftover.work}, left by {leftover}")
-
     def release(self) -> None:
         self._local.release()
 

@@ -29,8 +29,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
-from types import TracebackType
-from typing import BinaryIO, Self
+from typing import Any, BinaryIO, Self
 
 from mesosctl.engine import upload
 from mesosctl.engine.failure_causes import to_host_failure
@@ -133,9 +132,7 @@ class Run:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *exception: object) -> None:
         self.close()
 
     def close(self) -> None:
@@ -442,10 +439,12 @@ class Run:
         return self._lock.track_program(host, unlock=unlock)
 
     def _show_lock_wait(self, host: Host, holder: str) -> None:
+        """Warn that we wait for the program of an interrupted run, which the host has described as `holder`."""
         if self._lock:
+            leftover = Holder.parse(holder)
             # Keep this warning from mixing with the output of other threads.
             with self._listener.turn:
-                self._lock.warn_of_waiting(host, holder)
+                self._lock.warn(f"{host.name}: waiting up to 2 minutes for {leftover.work}, left by {leftover}")
 
     def _unlock_hosts(self, lock: ClusterLock) -> None:
         """Release the locks that are left, for example on hosts that have failed.
@@ -491,30 +490,8 @@ class ApplyingRun(Run):
     indirectly, for dry runs.
     """
 
-    def __init__(
-        self,
-        cluster: Cluster,
-        transport: Transport,
-        *,
-        action: str,
-        lock: ClusterLock | None = None,
-        release_locks: bool = False,
-        hosts: Sequence[Host] | None = None,
-        listener: ReportListener | None = None,
-        options: Options | None = None,
-        skipped_facts: frozenset[Skippable] = frozenset(),
-    ) -> None:
-        super().__init__(
-            cluster,
-            transport,
-            action=action,
-            lock=lock,
-            release_locks=release_locks,
-            hosts=hosts,
-            listener=listener,
-            options=options,
-            skipped_facts=skipped_facts,
-        )
+    def __init__(self, cluster: Cluster, transport: Transport, **arguments: Any) -> None:
+        super().__init__(cluster, transport, **arguments)
 
         self.watch_apps: AppWatch | None = None
         """Supervises restarts that kill Mesos tasks, or is None if there are no apps to wait for."""

@@ -11,7 +11,7 @@ from typing import BinaryIO
 
 from mesosctl.facts import Facts
 from mesosctl.resources.program import STATE_DIR
-from mesosctl.resources.types import Archive, Delivery, Resource, SentFile
+from mesosctl.resources.types import Archive, Delivery, Resource
 
 Put = Callable[[BinaryIO, str], object]
 """A function that writes the content of a file to a path on the host."""
@@ -36,7 +36,8 @@ def send_missing_files(
 
 def _deliver(delivery: Delivery, facts: Facts | None, put: Put, show_step: Callable[[str], None]) -> None:
     """Upload the files of a delivery that the host lacks, and show the progress."""
-    files = _find_unsent_files(delivery, facts)
+    uploaded = facts.uploads if facts else ()
+    files = [file for file in delivery.files if file.path.rpartition("/")[2] not in uploaded]
     total = sum(file.size for file in files)
     sent = last_shown = 0
 
@@ -56,13 +57,6 @@ def find_missing_archives(resources: Sequence[Resource], facts: Facts | None) ->
     for resource in resources:
         if isinstance(resource, Archive) and not (facts and _has_archive(resource, facts)):
             yield resource
-
-
-def _find_unsent_files(delivery: Delivery, facts: Facts | None) -> list[SentFile]:
-    """Return the files of a delivery that the host does not have yet."""
-    if not facts:
-        return list(delivery.files)
-    return [file for file in delivery.files if file.path.rpartition("/")[2] not in facts.uploads]
 
 
 def get_upload_path(archive: Archive) -> str:
