@@ -143,6 +143,8 @@ class Operation[P: Plan, R: Outcome](ABC):
 
     action: str
     """The operation's name in locks, reports and the audit log."""
+    locks_hosts = True
+    """Whether the selected hosts are locked and surveyed before the plan is made."""
     may_shrink = False
     """Whether the inventory may list a single server although that server belongs to a cluster of several servers.
 
@@ -187,7 +189,7 @@ class Operation[P: Plan, R: Outcome](ABC):
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
         """Return the hosts that are locked and surveyed before the plan is made."""
-        return context.limit.hosts
+        return context.limit.hosts if self.locks_hosts else ()
 
     def list_lost_hosts(self) -> Sequence[str]:
         """Return the names of the hosts that must not be contacted at all."""

@@ -17,7 +17,7 @@ from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model import Host, Secret
+from mesosctl.model import Secret
 from mesosctl.operations.backup import generations, instances, partial, previous, trees
 from mesosctl.operations.backup.contents import Contents, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.instances import OwnedVolume
@@ -130,10 +130,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     action = "backup"
     works_on_old_clusters = True
     when_interrupted = READING_INTERRUPTED
-
-    def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        # No host needs a lock, because Marathon lets only one client hold an instance.
-        return ()
+    # No host needs a lock, because Marathon lets only one client hold an instance.
+    locks_hosts = False
 
     def plan(self, context: ClusterReader) -> BackupPlan:
         """Decide which instances to save and in which order, which to stop, and which must be left out."""

@@ -13,7 +13,6 @@ from mesosctl.engine.lock import build_unlock_script, is_running_here
 from mesosctl.engine.lock_holder import WAIT_ADVICE, Holder, describe_locks, group_by_run
 from mesosctl.engine.run import Run
 from mesosctl.errors import RefusedError
-from mesosctl.model import Host
 from mesosctl.model.report import HostFailure, HostReport, Report
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
@@ -45,12 +44,8 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     # work without the vault, and skips the two safety checks that require it.
     works_without_vault = True
     waived_checks = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
-
-    def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        """Return no hosts. mesosctl locks the returned hosts before an operation, and that would fail on a locked
-        host.
-        """
-        return ()
+    # Locking would fail on the hosts that are locked already.
+    locks_hosts = False
 
     def plan(self, context: ClusterReader) -> UnlockPlan:
         """Read the locks of the selected hosts.

@@ -120,9 +120,7 @@ class StartEmpty(Operation[EmptyStart, Outcome]):
 
     name: str
     action = "volume start-empty"
-
-    def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return ()
+    locks_hosts = False
 
     def plan(self, context: ClusterReader) -> EmptyStart:
         with context.apis() as apis:

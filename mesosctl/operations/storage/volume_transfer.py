@@ -17,7 +17,6 @@ from mesosctl.clients.residents import Residents, is_stopped_with_volumes
 from mesosctl.clients.specs import definition_of, has_volumes, is_pod
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model import Host
 from mesosctl.operations.agents.workloads_at_risk import list_holdings_at_risk
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
@@ -142,11 +141,8 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     """A context manager that shows the progress of the transfer."""
     action = "volume export"
     when_interrupted = READING_INTERRUPTED
-
-    def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        # The runner locks the hosts that are returned here. No lock is needed, because Marathon lets only one client
-        # hold an instance.
-        return ()
+    # No host needs a lock, because Marathon lets only one client hold an instance.
+    locks_hosts = False
 
     def plan(self, context: ClusterReader) -> ExportPlan:
         """Find the volume and the instance to stop.
@@ -248,9 +244,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         "The import may be complete. If you repeat it with the same file, a filled volume is skipped. Data from a pipe "
         "would replace the volume's contents again, so look at the app first."
     )
-
-    def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return ()
+    locks_hosts = False
 
     def plan(self, context: ClusterReader) -> ImportPlan:
         """Decide which volume gets the data, and verify the file.

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
@@ -61,11 +61,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     next_volume: bool = False
     action = "volume restore"
     when_interrupted = "The data may be restored. See `mesosctl volume list` first: repeating this could undo it."
-
-    def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        # The runner locks the hosts that are returned here. No lock is needed, because the agent checks and changes a
-        # volume in one step.
-        return ()
+    # No host needs a lock, because the agent checks and changes a volume in one step.
+    locks_hosts = False
 
     def plan(self, context: ClusterReader) -> VolumeRestoration:
         """Find the entry and the volume that gets its data. If there is no such volume yet, plan a claim."""
@@ -215,9 +212,7 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
     names: Sequence[str]
     """The ids of entries or of apps. If it is empty, the whole trash of the selected hosts is deleted."""
     action = "volume purge"
-
-    def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return ()
+    locks_hosts = False
 
     def plan(self, context: ClusterReader) -> PurgePlan:
         _require_trash(context.cluster)
