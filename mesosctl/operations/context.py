@@ -162,6 +162,11 @@ class ClusterReader:
         return self.survey.facts
 
     @property
+    def reached_hosts(self) -> list[Host]:
+        """The selected hosts that the survey has reached."""
+        return [host for host in self.limit.hosts if host.name in self.facts]
+
+    @property
     def unreachable(self) -> Mapping[str, HostFailure]:
         """The hosts that the survey could not reach, each with the reason."""
         return self.survey.unreachable

@@ -99,12 +99,8 @@ def _list_resources(
     return list(with_purpose(PURPOSE_BY_COMPONENT["firewall"], commands))
 
 
-def _list_configured_hosts(context: ClusterReader) -> list[Host]:
-    return [host for host in context.limit.hosts if host.name in context.facts]
-
-
 def _find_change(context: ClusterReader) -> AddressChange:
-    return members.find_address_change(context.cluster, _list_configured_hosts(context), context.facts)
+    return members.find_address_change(context.cluster, context.reached_hosts, context.facts)
 
 
 def _may_concern_filters(context: ClusterReader) -> bool:
@@ -117,7 +113,7 @@ def _may_concern_filters(context: ClusterReader) -> bool:
         return True
 
     # The agents may be the only hosts with firewalld or ufw. Those list the masters and the monitors by address.
-    callers = (host for host in _list_configured_hosts(context) if host.roles & {Role.MASTER, Role.MONITORING})
+    callers = (host for host in context.reached_hosts if host.roles & {Role.MASTER, Role.MONITORING})
     return any(host.address not in own_addresses(facts[host.name]) for host in callers)
 
 

@@ -49,7 +49,7 @@ def check_changed_proxy_settings(
     if not context.cluster.proxy.configured:
         return
 
-    reached_hosts = list_reached_hosts(context)
+    reached_hosts = context.reached_hosts
     # The settings change if a host has another proxy address or other credentials than the inventory, or another
     # `no_proxy` list (the destinations that bypass the proxy).
     previous_proxies = find_previous_proxies(context)
@@ -150,11 +150,6 @@ def _advise_command(trial: ProxyTrial, url: ProxyUrl) -> ProxyTrial:
     return replace(trial, fix=f"a proxy for https addresses is also reached with http://, so run: {command}")
 
 
-def list_reached_hosts(context: ClusterReader) -> list[Host]:
-    """Return the hosts that `--limit` selects, except for those that did not answer when they were first contacted."""
-    return [host for host in context.limit.hosts if host.name in context.facts]
-
-
 def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
     """Return the hosts whose proxy will change, grouped by the proxy that they use now.
 
@@ -163,7 +158,7 @@ def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
     """
     declared = _extract_addresses_and_login(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}
-    for host in list_reached_hosts(context):
+    for host in context.reached_hosts:
         present = proxy_present.parse_proxy_settings(context.facts[host.name].proxy_files.settings)
         if _extract_addresses_and_login(present) != declared:
             previous.setdefault(present, []).append(host)

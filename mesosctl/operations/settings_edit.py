@@ -48,7 +48,7 @@ def _list_proxy_stages(run: PlannedRun, host: Host) -> set[str]:
 def show_changes(run: PlannedRun, plan: Plan) -> list[SettingChange]:
     """Show and return the changed settings of the hosts that a plan's first run changes."""
     context, dry_run = run.context, plan.report
-    names = [host.name for host in context.limit.hosts if host.name in context.facts]
+    names = [host.name for host in context.reached_hosts]
     if plan.steps and not dry_run and find_changes(run):
         # A run on only the edited hosts could be refused, because some changes are safe only on the whole cluster.
         dry_run = context.dry_run_steps(run.steps)

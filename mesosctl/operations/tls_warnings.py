@@ -14,7 +14,7 @@ from mesosctl.tasks.safety_checks import own_certificates
 def list_tls_warnings(context: ClusterReader, impact: Impact) -> Iterator[str]:
     if not (cluster := impact.desired_cluster):
         return
-    facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
+    facts = {host.name: context.facts[host.name] for host in context.reached_hosts}
 
     if impact.includes("monitoring") and access.loses_protection(cluster, facts.values()):
         yield access.LOSS_WARNING

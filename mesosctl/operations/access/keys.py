@@ -218,8 +218,7 @@ def _report_key_locations(context: ClusterReader, keys_after_revocation: Keys, k
     key. `keys_after_revocation` are the cluster's keys as they will be once `key` is revoked.
     """
     hosts_by_location: dict[str, list[str]] = {}
-    reached = [host for host in context.limit.hosts if host.name in context.facts]
-    for occurrence in revocation.search_hosts(context.on(*reached), keys_after_revocation).places:
+    for occurrence in revocation.search_hosts(context.on(*context.reached_hosts), keys_after_revocation).places:
         # mesosctl writes only between its own marker lines in authorized_keys, and the message calls such a section a
         # "block". The note points out a key outside the blocks, because mesosctl does not delete a key there.
         if occurrence.key == key:

@@ -38,7 +38,7 @@ def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
     if not ClusterState(context.cluster.state_dir).operator_key.exists():
         return frozenset()
 
-    reached = (host for host in context.limit.hosts if host.name in context.facts)
+    reached = context.reached_hosts
     unproven = [
         host for host in reached if context.facts[host.name].ssh.login_method not in _METHODS_WITHOUT_OPERATOR_KEY
     ]

@@ -53,12 +53,9 @@ def find_agent_refusals(context: ClusterReader) -> list[Problem]:
 
     The list is empty if no master answers.
     """
-    reached_agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
-    changed = [
-        change
-        for host in reached_agents
-        if (change := find_agent_change(context.cluster, host, context.facts[host.name]))
-    ]
+    agent_hosts = (host for host in context.reached_hosts if host.has(Role.AGENT))
+    changes = (find_agent_change(context.cluster, host, context.facts[host.name]) for host in agent_hosts)
+    changed = [change for change in changes if change]
     if not changed:
         return []
 

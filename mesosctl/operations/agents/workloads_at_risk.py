@@ -24,7 +24,7 @@ def list_holdings_at_risk(context: ClusterReader) -> list[Holdings]:
     Running agents are asked through their API. If an agent is stopped or does not answer, the result comes from the
     host's facts, which were gathered over SSH and list the paths in the agent's work directory.
     """
-    facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
+    facts = {host.name: context.facts[host.name] for host in context.reached_hosts}
     agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in facts)
     running = [host for host in agents if AGENT in facts[host.name].running]
 

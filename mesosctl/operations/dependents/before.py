@@ -146,7 +146,7 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
 
     Marathon is not asked, so some of these withdrawals may affect nobody.
     """
-    selected_facts = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
+    selected_facts = [context.facts[host.name] for host in context.reached_hosts]
     withdrawals = [
         *_find_announced_withdrawals(impact.desired_cluster or context.cluster, impact),
         *_find_leaving_agents_withdrawal(context, impact),
@@ -303,10 +303,8 @@ def _find_leaving_agents_withdrawal(context: ClusterReader, impact: Impact) -> I
 
 def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     """Yield a withdrawal if selected hosts run an agent now, but the inventory no longer gives them the agent role."""
-    hosts_with_facts = (host for host in context.limit.hosts if host.name in context.facts)
-    if former := [
-        host for host in hosts_with_facts if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)
-    ]:
+    installed = (host for host in context.reached_hosts if AGENT in context.facts[host.name].enabled)
+    if former := [host for host in installed if not host.has(Role.AGENT)]:
         yield _make_agents_withdrawal(context, cluster, former)
 
 
@@ -317,8 +315,8 @@ def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster)
     afterwards. That is a refusal if no agent will match, and otherwise a warning.
     """
     changed: dict[str, tuple[Mapping[str, str], Mapping[str, str]]] = {}
-    for host in context.limit.hosts:
-        present = context.facts[host.name].mesos.agent if host.name in context.facts else None
+    for host in context.reached_hosts:
+        present = context.facts[host.name].mesos.agent
         if present and present.started and host.has(Role.AGENT):
             before, after = present.flags, agent_flags(cluster, host)
             if _describe_for_constraints(before) != _describe_for_constraints(after):

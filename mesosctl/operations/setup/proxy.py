@@ -98,7 +98,7 @@ class SetProxy(StepsOperation):
 
     def _edit_inventory(self, context: ClusterReader) -> bytes | None:
         """Return the text of the inventory with the new URL and user, or None if it stays as it is."""
-        if not proxy_gate.list_reached_hosts(context):
+        if not context.reached_hosts:
             return None  # no host can test the URL
 
         before = context.cluster.path.read_bytes()
@@ -220,7 +220,7 @@ def print_proxy_warnings(context: ClusterReader) -> None:
     """Print the warnings about the proxy settings that concern this run."""
     if not context.cluster.proxy.configured:
         return
-    reached = proxy_gate.list_reached_hosts(context)
+    reached = context.reached_hosts
     # `find_previous_proxies` lists the hosts that have other proxy settings, or none. If it lists all reached hosts,
     # the proxy is new.
     hosts_by_previous_proxy = proxy_gate.find_previous_proxies(context)

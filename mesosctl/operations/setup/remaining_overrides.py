@@ -32,7 +32,7 @@ def search_hosts(context: ClusterReader, *, ask_hosts: bool) -> Search:
     if not context.cluster.proxy.configured:
         return Search({}, context.facts)
 
-    hosts = proxy_gate.list_reached_hosts(context)
+    hosts = context.reached_hosts
     found: dict[str, list[Finding]] = {}
     facts = dict(context.facts)
     if ask_hosts:
@@ -66,7 +66,7 @@ def warn_before_run(context: ClusterReader, search: Search) -> FindingsByHost:
     # A routine `bootstrap` does not repeat these warnings.
     switching = {host.name for group in proxy_gate.find_previous_proxies(context).values() for host in group}
     switching |= context.survey.may_disable_overrides
-    hosts = proxy_gate.list_reached_hosts(context)
+    hosts = context.reached_hosts
     affected = [host for host in hosts if host.name in switching or context.facts[host.name].is_new_host]
     _warn_of_kept_exceptions(context, affected, search.facts)
     _warn_of_lost_exceptions(context, affected, search.facts)
@@ -128,7 +128,7 @@ def check_after_run(context: ClusterReader, report: Report, foreseen: FindingsBy
 
 def _search_after_run(context: ClusterReader, report: Report, foreseen: FindingsByHost) -> FindingsByHost:
     """Return the overrides that are in effect. What the shells and tools do shows only once our files are in place."""
-    hosts = [host for host in proxy_gate.list_reached_hosts(context) if host.name not in report.failures]
+    hosts = [host for host in context.reached_hosts if host.name not in report.failures]
     if report.interrupted or not hosts or not context.cluster.proxy.configured:
         return {}
 

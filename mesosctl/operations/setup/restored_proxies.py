@@ -7,7 +7,6 @@ from mesosctl.facts import Facts
 from mesosctl.facts.proxy import TrialResult
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl
-from mesosctl.operations import proxy_gate
 from mesosctl.operations.context import ClusterReader
 from mesosctl.settings.formats import PROXY_ADDRESS
 from mesosctl.settings.kinds import Wrong
@@ -20,7 +19,7 @@ def announce_restored_proxies(context: ClusterReader) -> None:
     """Print each proxy that the hosts will return to. Warn of one that may have been retired in the meantime."""
     hosts_by_url: dict[ProxyUrl, dict[str, Host]] = defaultdict(dict)
     paths_by_url: dict[ProxyUrl, set[str]] = defaultdict(set)
-    for host in proxy_gate.list_reached_hosts(context):
+    for host in context.reached_hosts:
         for url, path in _find_restored_urls(context.cluster, context.facts[host.name]):
             hosts_by_url[url][host.name] = host
             paths_by_url[url].add(path)

@@ -81,7 +81,7 @@ def compare_runtimes(context: ClusterReader) -> dict[str, RuntimeComparison]:
     The safety checks must have run before, because they take the runtime out of an offline bundle.
     """
     # Nothing is packed for new hosts, whose Python may depend on what an offline bundle offers.
-    selected = (host.name for host in context.limit.hosts if host.name in context.facts)
+    selected = (host.name for host in context.reached_hosts)
     facts = {name: context.facts[name] for name in selected if context.facts[name].runtimes}
     if facts and context.survey.packing:
         context.survey.packing.finish()
