@@ -306,7 +306,8 @@ class ClusterReader:
             finally:
                 if has_usual_login:
                     self.survey.note_disconnected_hosts(run.report)
-                self.survey.expire_after(run, could_write=could_write)
+                if could_write or run.report.interrupted:
+                    self.survey.expire()
 
     def _create_run[AnyRun: Run](
         self,

@@ -104,11 +104,6 @@ class Survey:
         assert self._run
         run.follow(self._run)
 
-    def expire_after(self, run: Run, *, could_write: bool) -> None:
-        """Expire the survey if `run`, which has just ended, could write to the hosts or was interrupted."""
-        if could_write or run.report.interrupted:
-            self.expire()
-
     def expire(self) -> None:
         """Close the connections, so that the next run gathers new facts and passes the safety checks again."""
         if self._run:

@@ -6,11 +6,11 @@ Only then is the new key "adopted" for normal use, and the old key removed.
 `plan` must not create key files on this machine, so a plan shows `key_files.PLACEHOLDER_KEYS` in place of the new keys.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from mesosctl import tasks
-from mesosctl.engine.step import Step
+from mesosctl.engine.step import ResourcesOf, Step
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.inspection.ssh_keys import Section
@@ -38,9 +38,6 @@ lazy from mesosctl.transport import ssh
 ACCESS = tasks.get_stage("access")
 """The stage of the installation that sets up SSH access. Each `Step` below runs it with different resources."""
 
-Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
-"""A function that returns the resources (files, blocks of lines, commands) that a host must have."""
-
 
 def _build_install_and_purge_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that install the cluster's keys, and delete revoked keys from all accounts.
@@ -50,7 +47,7 @@ def _build_install_and_purge_resources(cluster: Cluster, host: Host, facts: Fact
     return [*build_own_resources(cluster, host, facts), *accounts.build_revoked_key_removal(cluster, is_thorough=True)]
 
 
-def _without_colleagues(resources: Resources) -> Resources:
+def _without_colleagues(resources: ResourcesOf) -> ResourcesOf:
     """Wrap a resource function so that it does not install the keys of other operators ("colleagues").
 
     mesosctl normally copies the other operators' keys from the hosts of ZooKeeper and the masters to the remaining

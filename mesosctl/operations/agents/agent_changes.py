@@ -91,9 +91,7 @@ def compare_agent_flags(cluster: Cluster, host: Host, facts: Facts) -> Changes:
     registration. For such an agent no changes are reported, so that the operator can always change the flags back.
     """
     agent = facts.mesos.agent
-    if not (host.has(Role.AGENT) and agent and agent.started):
-        return Changes()
-    if agent.rejected:
+    if not (host.has(Role.AGENT) and agent and agent.started) or agent.rejected:
         return Changes()
     return agent_identity.compare_flags(agent.flags, agent_flags(cluster, host, facts))
 

@@ -18,7 +18,7 @@ import os
 import subprocess
 import time
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -147,7 +147,7 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
     default_folder = list_folders_named(name)[0]
     record = extract_record(contents)
     if not record:
-        servers = _decode_file(dict(contents.state), default_folder.members.name).splitlines()
+        servers = _decode_file(contents.state, default_folder.members.name).splitlines()
         return find_likeliest_folder(name, set(servers), inventory or Path())
 
     if matching_folder := find_folder_with_id(name, [record.id]):
@@ -162,7 +162,7 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
 
 
 def extract_record(contents: Contents) -> Record | None:
-    return parse_record(_decode_file(dict(contents.state), ClusterState(Path()).record.name))
+    return parse_record(_decode_file(contents.state, _STATE_LAYOUT.record.name))
 
 
 def record_revisions(contents: Contents, inventory: Path | None = None) -> None:
@@ -302,7 +302,7 @@ def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] =
     """
     # This version of mesosctl writes no `format` file. A future version will write that file if it changes the layout
     # of the state folder.
-    if format_number := _decode_file(dict(contents.state), _STATE_LAYOUT.format.name):
+    if format_number := _decode_file(contents.state, _STATE_LAYOUT.format.name):
         raise RefusedError(
             f"the control machine's files are in format {format_number.strip()}, which this release does not support",
             fix=f"install the mesosctl of {contents.by}, or a newer one",
@@ -712,7 +712,7 @@ def _read_lines(path: Path) -> dict[str, None]:
     return {}
 
 
-def _decode_file(files: dict[str, BackupFile], name: str) -> str:
+def _decode_file(files: Mapping[str, BackupFile], name: str) -> str:
     """Return the text of one of an export's files, or "" if it has no such file."""
     return files[name].content.decode(errors="replace") if name in files else ""
 

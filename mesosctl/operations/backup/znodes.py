@@ -46,19 +46,31 @@ class ZooKeeper:
         Raises MesosctlError if the tree never stops changing. Raises ForeignError if the tree belongs to another login,
         so that the nodes or their ACLs cannot be read.
         """
-        (nodes,) = self._copy_consistently([root], excluded_paths=excluded_paths, acls=acls)
+        (nodes,) = self.copy_together(root, excluded_paths=excluded_paths, acls=acls)
         # In an ACL, ZooKeeper shows a login's password digest only to that login. Everybody else sees `user:x`. An ACL
         # with a hidden digest could not be restored.
         if any(scheme == "digest" and id.endswith(":x") for node in nodes.values() for _, scheme, id in node.acl):
             raise ForeignError(f"{root} has nodes that belong to another ZooKeeper user")
         return nodes
 
-    def copy_together(self, *roots: str) -> list[Nodes]:
-        """Return several trees as they were at the same moment, without their ACLs.
+    def copy_together(self, *roots: str, excluded_paths: Sequence[str] = (), acls: bool = False) -> list[Nodes]:
+        """Return several trees as they were at the same moment. The options and the errors are those of `copy`.
 
-        Raises the same errors as `copy`.
+        The trees are read, and their changes are then followed until the copy is a consistent snapshot.
         """
-        return self._copy_consistently(roots)
+        mirror = Mirror(self._client, roots, excluded_paths=excluded_paths, acls=acls)
+        mirror.fill()
+
+        end = time.monotonic() + SETTLE_SECONDS
+        while not mirror.is_current:
+            if time.monotonic() > end:
+                raise MesosctlError(
+                    f"{' and '.join(roots)} in ZooKeeper changed faster than this machine could follow for "
+                    f"{SETTLE_SECONDS} seconds, so no consistent copy could be made",
+                    fix="run this again from a machine closer to the servers, or once no deployment is in progress",
+                )
+            mirror.refresh()
+        return [mirror.get_tree(root) for root in roots]
 
     def write(self, root: str, nodes: Nodes, *, last: str | None = None) -> None:
         """Make the tree below `root` equal to `nodes`, by deleting, creating and updating nodes.
@@ -146,24 +158,6 @@ class ZooKeeper:
 
     def children(self, path: str) -> list[str]:
         return [str(name) for name in self._client.get_children(path)]
-
-    def _copy_consistently(
-        self, roots: Sequence[str], *, excluded_paths: Sequence[str] = (), acls: bool = False
-    ) -> list[Nodes]:
-        """Read trees, and then follow their changes until the copy is a consistent snapshot."""
-        mirror = Mirror(self._client, roots, excluded_paths=excluded_paths, acls=acls)
-        mirror.fill()
-
-        end = time.monotonic() + SETTLE_SECONDS
-        while not mirror.is_current:
-            if time.monotonic() > end:
-                raise MesosctlError(
-                    f"{' and '.join(roots)} in ZooKeeper changed faster than this machine could follow for "
-                    f"{SETTLE_SECONDS} seconds, so no consistent copy could be made",
-                    fix="run this again from a machine closer to the servers, or once no deployment is in progress",
-                )
-            mirror.refresh()
-        return [mirror.get_tree(root) for root in roots]
 
     def _read_tree(self, root: str) -> Nodes:
         """Return the tree below a node. Unlike `copy`, this is not a consistent snapshot if the tree is changing."""

@@ -81,7 +81,7 @@ def select_working_apps(
         return {}
 
     named = {*named, *(app for problem in accepted for app in problem.apps)}
-    apps = {id: _summarize(app) for id, app in _decode_states(before).items() if _is_working(app)}
+    apps = {id: _summarize(app) for id, app in decode_states(before).items() if _is_working(app)}
     apps |= {id: app for id, app in inherited.items() if id not in apps or apps[id].revision == app.revision}
     hosts_losing_tasks = _find_agents_losing_tasks(context, lost)
     return {id: app for id, app in apps.items() if id not in named and hosts_losing_tasks.isdisjoint(app.hosts)}
@@ -149,7 +149,7 @@ def await_working(
     while True:
         current = _fetch_listing(context, hosts)
         if isinstance(current, Listing):
-            pending = _find_shortfalls(context, {id: expected[id] for id in pending}, _decode_states(current))
+            pending = _find_shortfalls(context, {id: expected[id] for id in pending}, decode_states(current))
         else:
             pending = dict.fromkeys(pending, current)
         if not pending:
@@ -229,7 +229,7 @@ def _find_shortfall(before: WorkingApp, now: AppState) -> Shortfall | None:
     return Shortfall(f"{worst.url or 'its port'}: {worst.message}", is_certain=worst.state != UrlState.UNKNOWN)
 
 
-def _decode_states(listed: Listing) -> dict[str, AppState]:
+def decode_states(listed: Listing) -> dict[str, AppState]:
     # An `AppOrPod` pairs the decoded answer with its raw JSON.
     apps = (AppOrPod(decode_answer(app, AppAnswer, "Marathon"), app) for app in listed.apps)
     pods = (AppOrPod(decode_answer(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)

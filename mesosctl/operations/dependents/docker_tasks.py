@@ -6,14 +6,12 @@ the apps recover before it moves on to the next agent.
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from mesosctl.clients.answers import AppOrPod, decode_answer
-from mesosctl.clients.state import AppState, build_states
+from mesosctl.clients.state import AppState
 from mesosctl.engine.run import Run
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.dependents import after, listing
 from mesosctl.operations.dependents.listing import Listing
-from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import list_some
 
@@ -70,9 +68,8 @@ def restart_and_wait(
 
 
 def _decode_docker_apps(listed: Listing) -> dict[str, AppState]:
-    apps = (app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER")
-    # An `AppOrPod` pairs the decoded answer with its raw JSON.
-    return build_states(AppOrPod(decode_answer(app, AppAnswer, "Marathon"), app) for app in apps)
+    apps = [app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER"]
+    return after.decode_states(Listing(apps=apps))
 
 
 def _find_recovering_apps(

@@ -8,20 +8,17 @@ The real installation may remove a package only if its removal was predicted, an
 removal.
 """
 
-import secrets
 from collections.abc import Sequence
 from dataclasses import replace
 
 from mesosctl import tasks
-from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import TELL, render_script
+from mesosctl.engine.scripts import render_script, run_query
 from mesosctl.facts import Facts, PackageFacts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import assemble_program
 from mesosctl.resources.types import PackageProgram, Packages, Resource
 
 SOFTWARE = tasks.get_stage("packages")
@@ -65,18 +62,10 @@ def predict_side_effects(host: Host, packages: Sequence[Packages], execute: Exec
     if not packages:
         return PackageFacts()
     names = dict.fromkeys(name for item in packages for name in item.names)
-
-    # The script prints its results with a shell function that `TELL` defines. Each result carries the nonce, which
-    # distinguishes it from other output.
-    nonce = secrets.token_hex(8)
-    answer = PrintedValues(nonce)
     body = render_script(
         "operations/parts/package_removals.sh", {"manager": packages[0].manager, "names": " ".join(names)}
     )
-    execute(assemble_program([TELL, body], nonce=nonce, write=False), answer.add_line)
-    if not answer.complete:
-        raise make_connection_lost_error(host.name)
-    return parse_answer(answer)
+    return parse_answer(run_query([body], host.name, execute, PrintedValues))
 
 
 def parse_answer(answer: PrintedValues) -> PackageFacts:

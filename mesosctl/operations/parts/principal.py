@@ -75,7 +75,8 @@ def change_principal(run: ApplyingRun, cluster: Cluster) -> None:
     the old principal. So if a host is missing, nothing is changed, and the Marathon hosts are marked as failed.
     """
     alive = {host.name for host in run.alive}
-    missing = [host.name for host in cluster.hosts if host.name not in alive and _is_involved(host)]
+    involved = (host for host in cluster.hosts if host.roles & {Role.MASTER, Role.AGENT, Role.MARATHON})
+    missing = [host.name for host in involved if host.name not in alive]
     if missing:
         for host in run.alive:
             if host.has(Role.MARATHON):
@@ -86,8 +87,9 @@ def change_principal(run: ApplyingRun, cluster: Cluster) -> None:
         return list(services.make_starting_step(tasks.get_stage(stage)).resources(cluster, host, run.facts[host.name]))
 
     # Stop the Marathons and the agents, so that none of them can tell a master the old principal.
+    stop_marathon = services.make_stop_step(MARATHON).resources
     stops = {
-        host.name: [*_resources_to_stop_marathon(run, cluster, host), *_resources_to_stop_agent(run, cluster, host)]
+        host.name: [*stop_marathon(cluster, host, run.facts[host.name]), *_resources_to_stop_agent(run, cluster, host)]
         for host in run.alive
     }
     _apply_resources(run, stops)
@@ -114,10 +116,6 @@ def change_principal(run: ApplyingRun, cluster: Cluster) -> None:
     _apply_resources(run, {host.name: [_CANCEL_AUTO_START, *resources_to_start(AGENT.stage, host)] for host in agents})
 
 
-def _is_involved(host: Host) -> bool:
-    return any(host.has(role) for role in (Role.MASTER, Role.AGENT, Role.MARATHON))
-
-
 def _make_held_back_failure(missing: Sequence[str]) -> HostFailure:
     return HostFailure(
         cause="held-back",
@@ -129,10 +127,6 @@ def _make_held_back_failure(missing: Sequence[str]) -> HostFailure:
 
 def _apply_resources(run: ApplyingRun, resources: Mapping[str, Sequence[Resource]]) -> None:
     StageRun(run=run, name=STAGE, resources=resources, mode=APPLY, is_last=False).apply()
-
-
-def _resources_to_stop_marathon(run: ApplyingRun, cluster: Cluster, host: Host) -> Sequence[Resource]:
-    return services.make_stop_step(MARATHON).resources(cluster, host, run.facts[host.name])
 
 
 def _resources_to_stop_agent(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
