@@ -269,7 +269,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 try:
                     # Before stopping another instance, wait until the instances stopped earlier are ready again.
                     if instance.to_hold and not instance.to_hold.suspended:
-                        reader.await_return()
+                        reader.stopper.await_return()
                         _require_reachable(plan.available, context)
                     self._add_instance(instance, reader, writer, context)
                 except InstanceNotBack as error:
@@ -296,7 +296,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
 
         if restart_error is None:
             try:
-                reader.await_return()
+                reader.stopper.await_return()
             except InstanceNotBack as error:
                 restart_error = error
         # A partial backup must be an error, because a scheduled backup may be monitored only by its exit code.

@@ -14,7 +14,6 @@ is then *disarmed*: its device files are deleted, and its set-ID bits are cleare
 import shlex
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
-from dataclasses import dataclass
 
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.clients.volumes import Volume
@@ -81,15 +80,6 @@ changed=$(find . \\( -type b -o -type c \\) -printf x -delete \\
 echo "{DISARMED}${{#changed}}" >&2
 """
 FLUSH = "sync -f .\n"
-
-
-@dataclass(frozen=True, slots=True)
-class Filled:
-    """The result of filling a volume."""
-
-    sanitized_files: int = 0
-    """How many device files were deleted and how many files lost their set-user-ID or set-group-ID bit, in total."""
-
 
 Meter = Callable[[str, int | None], AbstractContextManager[Callable[[int], None]]]
 """A function that shows the progress of a transfer.
@@ -165,12 +155,14 @@ def locate_previous_contents(cluster: Cluster, volume: Volume) -> str:
 
 def fill_volume(
     context: ClusterWriter, volume: Volume, chunks: Iterable[bytes], *, is_trusted: bool = False, size: int = 0
-) -> Filled:
+) -> int:
     """Replace the contents of a volume with a tar stream. No task may be using the volume.
 
     The old contents are kept (see `locate_previous_contents`). The volume changes only if `chunks` ends without an
     error, so the iterator can verify its data and raise at the end. Device files and privileged programs are kept only
     if the stream `is_trusted`. `size` is the disk space that the data needs, or 0 if that is unknown.
+
+    Returns how many files were disarmed: deleted device files, and files that lost a set-ID bit.
     """
     receive = _receive_through_agent if context.cluster.can(Capability.TRASH) else _receive_through_scripts
     with receive(context, volume) as inbox, connect_to_host(context, volume.host) as connection:
@@ -188,9 +180,9 @@ def fill_volume(
 
     context.record_change(f"{volume.id} filled", volume.host)
     if is_trusted:
-        return Filled()
+        return 0
     after_prefix = result.errors.rpartition(DISARMED)[2]
-    return Filled(sanitized_files=int(after_prefix.split()[0]))
+    return int(after_prefix.split()[0])
 
 
 def copy_volume(

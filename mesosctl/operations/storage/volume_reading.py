@@ -50,7 +50,7 @@ class VolumeReader:
         self.pauses: list[Pause] = []
         self._context = context
         self._copies_locally = copies_locally
-        self._stopper = InstanceStopper(context)
+        self.stopper = InstanceStopper(context)
         self._lost_copies: set[str] = set()
         """The ids of the instances whose local copy was lost. No second copy is made for them."""
 
@@ -69,7 +69,7 @@ class VolumeReader:
         with ExitStack() as pause, ExitStack() as copy_scripts:
             copies = self._prepare_copies(instance, volumes, copy_scripts) if instance else []
 
-            pause.enter_context(self._stopper.keep_stopped(instance, volumes))
+            pause.enter_context(self.stopper.keep_stopped(instance, volumes))
             if instance and copies and self._make_copies(instance, copies, copy_scripts):
                 pause.close()
                 streams = [self._download_copy(instance, copy) for copy in copies]
@@ -79,7 +79,7 @@ class VolumeReader:
                 is_copied = False
 
             if instance and not instance.suspended:
-                killed = instance.id in self._stopper.killed
+                killed = instance.id in self.stopper.killed
                 self.pauses.append(
                     Pause(instance.app, instance.id, volumes[0].host, local_copy=is_copied, killed=killed)
                 )
@@ -95,14 +95,6 @@ class VolumeReader:
                 return write()
             except CopyLost as lost:
                 self._context.events.warn(f"{lost.where}: {lost.what}. Starting again, without that copy")
-
-    def await_return(self, *, done: str = "") -> None:
-        """Wait until the stopped instances are ready again.
-
-        Raises InstanceNotBack if an instance does not become ready. `done` is a sentence for the error message that
-        says what has succeeded, such as "FILE is complete".
-        """
-        self._stopper.await_return(done=done)
 
     def _prepare_copies(
         self, instance: Resident, volumes: Sequence[StoredVolume], copy_scripts: ExitStack

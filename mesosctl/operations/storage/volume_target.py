@@ -7,7 +7,6 @@ downtime.
 import shlex
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import closing
 
 from mesosctl.clients.requirements import Image
 from mesosctl.clients.volumes import Volume
@@ -15,6 +14,7 @@ from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
 from mesosctl.operations.context import ClusterReader
+from mesosctl.operations.storage.volume_data import connect_to_host
 from mesosctl.support.text import printable
 from mesosctl.tasks.mesos.flags import agent_flags
 
@@ -99,8 +99,7 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
 def _run_script(context: ClusterReader, host: str, script: str) -> list[str]:
     """Run a shell script on a host, and return the lines of its output. Raises `_ScriptFailed` if it fails."""
     lines: list[str] = []
-    with closing(context.connect(context.cluster)) as transport:
-        connection = transport.connect(context.cluster.host(host))
+    with connect_to_host(context, host) as connection:
         result = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=TIMEOUT_SECONDS)
 
     if result.exit_status != 0:

@@ -180,7 +180,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         # The host deletes its temporary copy of the volume if its disk fills up. The export then has to begin again.
         # That is possible only when writing to a file, because data that went into a pipe cannot be taken back.
         file = reader.retry_on_lost_copy(write) if self.target.is_file else write()
-        reader.await_return(done=f"{self.target.name} is complete")
+        reader.stopper.await_return(done=f"{self.target.name} is complete")
         return Transferred(volume=volume, file=file, pauses=reader.pauses)
 
     def _find_volume(self, volume_users: VolumeUsers) -> StoredVolume:
@@ -430,32 +430,28 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         size = self.source.summary.size if self.source.summary else 0
         try:
             with self.meter(volume.app or volume.id, size) as on_progress:
-                filled = fill_volume(context, volume, count_bytes(self.source.chunks(), on_progress), size=size)
+                disarmed = fill_volume(context, volume, count_bytes(self.source.chunks(), on_progress), size=size)
         # A RefusedError would tell the operator that nothing has been done. But the instance has been stopped by now,
         # so raise an ordinary error.
         except RefusedError as error:
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
         assert self.source.summary
         self._open_progress(context).note([volume.id], [volume.id])
-        return Transferred(volume=volume, file=self.source.summary, sanitized_files=filled.sanitized_files)
+        return Transferred(volume=volume, file=self.source.summary, sanitized_files=disarmed)
 
 
 def _describe_fill(plan: ImportPlan, context: ClusterReader) -> Fill:
     """Return the size and the possible hosts of the planned import, for `fill_cost.estimate`.
 
-    The size of data from a pipe is unknown, so the volume's reserved size is used instead.
+    The size of data from a pipe is unknown, so the volume's reserved size is used instead. For a new volume, that is
+    the largest size in the app's definition.
     """
     if plan.volume:
         return Fill(size=plan.size or _to_bytes(plan.volume.megabytes), volume_id=plan.volume.id)
 
     assert plan.definition
     hosts = fill_cost.list_possible_hosts(context.cluster, plan.definition)
-    return Fill(size=plan.size or _largest_volume_bytes(plan.definition), hosts=hosts)
-
-
-def _largest_volume_bytes(definition: Spec) -> int:
-    """Return the size in bytes of the largest persistent volume in an app's or pod's definition."""
-    return _to_bytes(max(_volume_sizes(definition).values(), default=0))
+    return Fill(size=plan.size or _to_bytes(max(_volume_sizes(plan.definition).values(), default=0)), hosts=hosts)
 
 
 def _volume_sizes(definition: Spec) -> VolumeSizes:

@@ -93,7 +93,7 @@ def test_an_untrusted_stream_writes_nothing_outside_its_volume(store: Store, tmp
 def test_an_untrusted_stream_creates_no_device_and_no_privileged_program(store: Store) -> None:
     volume = store.volumes("/idle")[1]
     stream = tar_of(member("null", tarfile.CHRTYPE), member("program", mode=0o6755))
-    assert fill_volume(store.context, volume, [stream]).sanitized_files == 2
+    assert fill_volume(store.context, volume, [stream]) == 2
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in Path(volume.path).iterdir()}
     assert modes == {"program": 0o755}
 

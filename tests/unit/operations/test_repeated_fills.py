@@ -99,7 +99,7 @@ class Shop(BackedUpCluster):
         (owner,) = (one for one in self.site.marathon.instances() if one.reservation.volumes[0].id == volume.id)
         self.written[owner.id] = len(self.rows[volume.id])
         self._step()
-        return SimpleNamespace(sanitized_files=0)
+        return 0
 
     def _holdings(self, hosts, measure=False):
         """Each fill has left the volume's previous contents in the trash."""
