@@ -12,6 +12,7 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import predict_fits
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
+from mesosctl.inspection.doctor.work_causes import join_first_lines
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
 from mesosctl.support.text import MAX_LISTED_NAMES, host_list
@@ -43,14 +44,12 @@ def check_single_host_apps(apps: Iterable[AppState], agents: Sequence[Agent]) ->
     # `app.active` has the instances that run or are starting. They share a host, so the first instance gives its name.
     evidence = [
         f"{app.id} has all {len(app.active)} instances on {app.active[0].host}; {host_list(others, 40)} would suit it"
-        for app, others in affected[:MAX_LISTED_NAMES]
+        for app, others in affected
     ]
-    if len(affected) > MAX_LISTED_NAMES:
-        evidence.append(f"and {len(affected) - MAX_LISTED_NAMES} more")
     warning = Problem(
         ONE_HOST,
         tuple(sorted({app.active[0].host for app, _ in affected})),
-        "\n".join(evidence),
+        join_first_lines(evidence),
         "; ".join(dict.fromkeys(_suggest_fix(app) for app, _ in affected[:MAX_LISTED_NAMES])),
         title="apps that depend on a single host",
         apps=tuple(app.id for app, _ in affected),

@@ -10,14 +10,12 @@ The search finds every key in the two blocks. Outside the blocks, it only looks 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from functools import partial
 from pathlib import Path
 
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import run_query
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inventory.resolve import resolve_cluster
-from mesosctl.model import Cluster, Host
 from mesosctl.model.report import HostFailure
 from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
@@ -118,25 +116,21 @@ def list_keys(run: Run) -> KeyList:
             kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=occurrences_by_key.pop(key, ())
         )
 
-    own = [make_listed_key(kind, public, file) for kind, public, file in _list_own_keys(run.cluster)]
+    keys, state = run.cluster.keys, ClusterState(run.cluster.state_dir)
+    operator = make_listed_key("operator", keys.operator_public, state.operator_key)
+    nodes = make_listed_key("nodes", keys.node_public, state.node_key)
     # Iterate over a copy, because `make_listed_key` removes entries.
     others = [
         make_listed_key("other", _strip_options(occurrences[0].line))
         for occurrences in list(occurrences_by_key.values())
     ]
-    return KeyList(keys=[*own, *others], search=result)
+    return KeyList(keys=[operator, nodes, *others], search=result)
 
 
 def search_accounts(run: Run, revoked: str) -> KeySearch:
     """Search all accounts on the run's hosts for keys. `revoked` has one public key on each line."""
     program = accounts.build_program(revoked, is_thorough=True) + _LIST_KEYS_SCRIPT
-    answers: dict[str, PrintedValues] = {}
-
-    def ask(host: Host) -> None:
-        execute = partial(run.connection(host).run, timeout=run.options.host_timeout)
-        answers[host.name] = run_query([program], host.name, execute, PrintedValues)
-
-    run.on_hosts("keys", run.alive, ask, shown=False)
+    answers = ask(run, "keys", lambda host: program, shown=False)
 
     result = KeySearch(failures=run.report.failures)
     for name in (host.name for host in run.alive):
@@ -167,13 +161,6 @@ def _parse_occurrences(host: str, answer: PrintedValues) -> Iterator[KeyOccurren
 
 def _make_printable(text: str) -> str:
     return "".join(character if character.isprintable() else " " for character in text).strip()
-
-
-def _list_own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
-    """Yield the kind, the public key and the private key's path, for this machine's operator key and nodes' key."""
-    state = ClusterState(cluster.state_dir)
-    yield "operator", cluster.keys.operator_public, state.operator_key
-    yield "nodes", cluster.keys.node_public, state.node_key
 
 
 def _strip_options(line: str) -> str:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.inspection.doctor.work_causes import join_first_lines
 from mesosctl.inspection.probes import probe_clients
 from mesosctl.inspection.probes.probe_clients import NameProbe, NameResult, UrlProbe
 from mesosctl.model import Host, Role
@@ -115,13 +116,6 @@ def _make_problem(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], s
     If `fix` is empty, the advice is to read the log of `service`, and to restart that service.
     """
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
-    lines = [f"{probe.host}: {probe.failure}" for probe in failed[:MAX_LISTED_NAMES]]
-    if len(failed) > MAX_LISTED_NAMES:
-        lines.append(f"and {len(failed) - MAX_LISTED_NAMES} more")
-    return Problem(
-        id,
-        hosts,
-        "\n".join(lines),
-        fix or _DEFAULT_FIX.format(service, ",".join(hosts[:MAX_LISTED_NAMES])),
-        title=title,
-    )
+    evidence = join_first_lines([f"{probe.host}: {probe.failure}" for probe in failed])
+    fix = fix or _DEFAULT_FIX.format(service, ",".join(hosts[:MAX_LISTED_NAMES]))
+    return Problem(id, hosts, evidence, fix, title=title)

@@ -19,12 +19,12 @@ from mesosctl.clients.volumes import Volume
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inspection.doctor.largest_volumes import describe_largest
+from mesosctl.inspection.doctor.work_causes import join_first_lines
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
 
 ID = "orphaned-volume"
-MAX_LISTED_VOLUMES = 5
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,12 +100,10 @@ def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: Clus
 
 
 def _make_problem(volumes: Sequence[Volume], fix: str) -> Problem:
-    lines = [f"{volume.app}: {volume.path} on {volume.host}" for volume in volumes[:MAX_LISTED_VOLUMES]]
-    if len(volumes) > MAX_LISTED_VOLUMES:
-        lines.append(f"and {len(volumes) - MAX_LISTED_VOLUMES} more")
-    lines.append("The data are intact, but Marathon has a new framework id, and no instance will get these volumes")
+    listing = join_first_lines([f"{volume.app}: {volume.path} on {volume.host}" for volume in volumes])
+    remark = "The data are intact, but Marathon has a new framework id, and no instance will get these volumes"
     hosts = tuple(dict.fromkeys(volume.host for volume in volumes))
-    return Problem(ID, hosts, "\n".join(lines), fix, title="orphaned volumes")
+    return Problem(ID, hosts, f"{listing}\n{remark}", fix, title="orphaned volumes")
 
 
 def _make_size_warning(volumes: Sequence[StoredVolume]) -> Problem:

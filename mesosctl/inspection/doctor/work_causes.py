@@ -208,7 +208,7 @@ def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
             yield Problem("held", (), evidence, fix, title="an instance waits for its data", apps=(app.id,))
 
     if apps := [app for app in status.held_apps or () if not app.fix]:
-        evidence = _join_first_lines([f"{app.id}: {app.message}" for app in apps])
+        evidence = join_first_lines([f"{app.id}: {app.message}" for app in apps])
         fix = "wait for the restore; if it was interrupted, run the same command again"
         ids = tuple(app.id for app in apps)
         yield Problem("held", (), evidence, fix, title="a restore holds apps stopped", apps=ids)
@@ -219,7 +219,7 @@ def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
         fix = f"bring the host back; or, if the run cannot still be working there, stop it: {stop}"
         hosts = tuple(dict.fromkeys(job.host for job in jobs))
         ids = tuple(job.id for job in jobs)
-        yield Problem(JOB_BLOCKED, hosts, _join_first_lines(lines), fix, title="jobs miss their runs", apps=ids)
+        yield Problem(JOB_BLOCKED, hosts, join_first_lines(lines), fix, title="jobs miss their runs", apps=ids)
 
 
 def _explain_reconnecting(host: str) -> str:
@@ -318,11 +318,11 @@ def find_set_aside_items(status: ClusterStatus) -> Iterator[Problem]:
 
 def _make_app_cause(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[Diagnosis], fix: str) -> Problem:
     """Return a cause whose evidence is Marathon's diagnosis of these apps."""
-    evidence = _join_first_lines([f"{app.id} is {app.status}: {app.message}" for app in apps])
+    evidence = join_first_lines([f"{app.id} is {app.status}: {app.message}" for app in apps])
     return Problem(id, hosts, evidence, fix, title=title, apps=tuple(app.id for app in apps))
 
 
-def _join_first_lines(lines: Sequence[str]) -> str:
+def join_first_lines(lines: Sequence[str]) -> str:
     """Join the first few lines, and say how many more there are."""
     more = [f"and {len(lines) - MAX_LISTED_NAMES} more"] if len(lines) > MAX_LISTED_NAMES else []
     return "\n".join([*lines[:MAX_LISTED_NAMES], *more])

@@ -154,7 +154,7 @@ def build_framework_info(cluster: Cluster, marathon_flags: Mapping[str, str]) ->
 def prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
     """Return the probe task for a host. If the host's agent cannot run the task, `task.skipped` says why."""
     matching = (
-        listed for listed in registered if host.name == listed.hostname or _get_agent_address(listed) == host.address
+        listed for listed in registered if host.name == listed.hostname or strip_port(listed.endpoint) == host.address
     )
     # An agent that got a new id is listed twice for a while, so prefer the connected entry.
     agent = max(matching, key=lambda listed: listed.connected, default=None)
@@ -174,10 +174,6 @@ def prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> P
 def should_be_offered(agent: Agent) -> bool:
     """Return whether an agent is in service, and has free resources that no framework holds."""
     return agent.connected and not agent.deactivated and has_room(agent.unclaimed)
-
-
-def _get_agent_address(agent: Agent) -> str:
-    return strip_port(agent.endpoint)
 
 
 def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpClient]) -> AgentProbe | None:

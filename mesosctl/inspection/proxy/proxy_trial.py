@@ -55,31 +55,26 @@ class Destinations:
     """The servers that bypass the proxy, as the value of the environment variable."""
 
 
-def gather(
-    run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None, *, with_git: bool = False
-) -> dict[str, list[ProxyTrial]]:
-    """Test the proxy from the hosts, and return the results by host name.
+def gather(run: Run, proxy: Proxy | None = None, *, with_git: bool = False) -> dict[str, list[ProxyTrial]]:
+    """Test the proxy from all reachable hosts of `run`, and return the results by host name.
 
-    By default, the inventory's proxy is tested from all reachable hosts of `run`. With `with_git`, a result also says
-    if the proxy forbids the port of git://.
+    `proxy` defaults to the inventory's. With `with_git`, a result also says if the proxy forbids the port of git://.
     """
     tested = proxy or run.cluster.proxy
     if not tested.configured:
         return {}
-    answers = gather_answers(run, tested, hosts, with_git and tested.tools.git)
+    answers = gather_answers(run, tested, with_git and tested.tools.git)
     return {
         name: [_add_forbidden_git_port(trial, answer) for trial in parse_trials(tested, answer)]
         for name, answer in answers.items()
     }
 
 
-def gather_answers(
-    run: Run, proxy: Proxy, hosts: Sequence[Host] | None = None, with_git: bool = False
-) -> dict[str, PrintedValues]:
+def gather_answers(run: Run, proxy: Proxy, with_git: bool = False) -> dict[str, PrintedValues]:
     """Run the proxy test, and return what each host has printed."""
     return ask_one_host_first(
         run,
-        run.alive if hosts is None else hosts,
+        run.alive,
         lambda host: build_program(proxy, choose_destinations(run.cluster, host), with_git=with_git),
         is_login_refused=lambda answer: bool(find_refused_login(parse_trials(proxy, answer))),
     )
