@@ -78,7 +78,11 @@ def make_marathon_error(
     if answer.status == 412:
         return Outdated(message, where=where, fix=OUTDATED_FIX)
     if answer.status in (400, 422):
-        return make_definition_error({**body, "message": message}, where, sent)
+        # If there are details, replace Marathon's own message. That message says little, and mentions JSON even if the
+        # user's file was YAML.
+        if details := _describe_wrong_fields(body, sent):
+            message = "\n".join(["the definition is not valid:", *details])
+        return InvalidDefinition(message, where=where)
     if answer.status == 401 and has_login:
         fix = "check the name and the password (--user, $MESOSCTL_PASSWORD); an admin can set a new one"
         return MarathonError("refused the login: the name or the password is wrong", where=where, fix=fix)
@@ -96,15 +100,6 @@ def make_marathon_error(
     if answer.status in RETRY_STATUSES:
         return Unavailable(message, where=where, fix="try again; if it keeps failing, mesosctl doctor says why")
     return MarathonError(f"{message} (status {answer.status})", where=where)
-
-
-def make_definition_error(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
-    """Return the error for an invalid definition. It has a line for each wrong field that the response `body` lists."""
-    details = _describe_wrong_fields(body, sent)
-    # If there are details, replace Marathon's own message. That message says little, and mentions JSON even if the
-    # user's file was YAML.
-    message = "the definition is not valid" if details else str(body["message"])
-    return InvalidDefinition("\n".join([f"{message}:", *details]) if details else message, where=where)
 
 
 def _make_locked_error(deployments: Iterable[Any], where: str) -> Locked:

@@ -59,13 +59,18 @@ class JobClient:
         """Return a job. Raises NotFound if there is none with this id."""
         return self._decode(self._request_for_job(id, "GET", _build_path(id), embed=list(embed)), JobStatus)
 
-    def preview_put(self, job: Json, *, exists: bool) -> JobStatus:
-        """Return the job as `put` would store it, with its defaults, but store nothing. Raises InvalidDefinition."""
-        return self._put(job, exists=exists, dry_run=True)
+    def put(self, job: Json, *, exists: bool, dry_run: bool = False) -> JobStatus:
+        """Create a job, or replace it and its schedules if it `exists`. Raises InvalidDefinition.
 
-    def put(self, job: Json, *, exists: bool) -> JobStatus:
-        """Create a job, or replace it and its schedules if it `exists`. Raises InvalidDefinition."""
-        return self._put(job, exists=exists, dry_run=False)
+        Return the job as it is stored, with its defaults. With `dry_run`, nothing is stored.
+        """
+        if exists:
+            id = job["id"]
+            method, path = "PUT", f"{_WITH_SCHEDULES}/{quote(job['id'], safe='')}"
+        else:
+            id = None
+            method, path = "POST", _WITH_SCHEDULES
+        return self._decode(self._request_for_job(id, method, path, job, dryRun=str(dry_run).lower()), JobStatus)
 
     def destroy(self, id: str, *, stop_runs: bool) -> None:
         """Delete a job. With `stop_runs`, also stop the job's active runs.
@@ -101,15 +106,6 @@ class JobClient:
         """
         login = self._request_for_job(None, "GET", "/v2/login").get("login") or {}
         return list(login["groups"]) if login.get("kind") == "deploy" else None
-
-    def _put(self, job: Json, *, exists: bool, dry_run: bool) -> JobStatus:
-        if exists:
-            id = job["id"]
-            method, path = "PUT", f"{_WITH_SCHEDULES}/{quote(job['id'], safe='')}"
-        else:
-            id = None
-            method, path = "POST", _WITH_SCHEDULES
-        return self._decode(self._request_for_job(id, method, path, job, dryRun=str(dry_run).lower()), JobStatus)
 
     def _request_for_job(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
         """Send a request about the job `id`, and return the JSON of the response.

@@ -8,7 +8,7 @@ Marathon's policy for agents with GPUs.
 
 import re
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from mesosctl.clients import requirements
@@ -173,7 +173,9 @@ def _allows(constraint: Constraint, agent_value: str | None, placed_values: Coll
 
 def allowed_hostnames(definition: Spec, hostnames: Iterable[str]) -> list[str]:
     """Return the host names that satisfy the app's `hostname` constraints, assuming that it has no instances yet."""
-    constraints = list(constraints_on_hostname(definition))
+    constraints = [
+        rule for rule in requirements.read_constraints(definition) if rule.fieldName in ("hostname", "@hostname")
+    ]
     return [name for name in hostnames if all(_allows(constraint, name, []) for constraint in constraints)]
 
 
@@ -182,14 +184,6 @@ def satisfies_constraints(definition: Spec, agent: Agent) -> bool:
     return all(
         _allows(constraint, agent.value_of(constraint.fieldName), [])
         for constraint in requirements.read_constraints(definition)
-    )
-
-
-def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
-    return (
-        constraint
-        for constraint in requirements.read_constraints(definition)
-        if constraint.fieldName in ("hostname", "@hostname")
     )
 
 

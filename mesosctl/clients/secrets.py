@@ -31,7 +31,7 @@ class SecretClient:
         except NotFound:
             fix = "secrets need mesosctl's bundled Marathon"
             raise MarathonError("this Marathon cannot store secrets", where=self._marathon.url, fix=fix) from None
-        return {secret.name: secret for secret in self._decode(answer, SecretList).secrets}
+        return {secret.name: secret for secret in decode_answer(answer, SecretList, self._marathon.url).secrets}
 
     def set(self, name: str, value: bytes, *, force: bool = False) -> SecretStatus:
         """Create a secret or replace its value. `force` is needed to replace a value that Marathon cannot decrypt."""
@@ -51,7 +51,5 @@ class SecretClient:
 
     def _put(self, name: str, update: SecretUpdate, *, force: bool) -> SecretStatus:
         body, query = msgspec.to_builtins(update), {"force": str(force).lower()}
-        return self._decode(self._marathon.request("PUT", f"{PATH}/{quote(name)}", body, query), SecretStatus)
-
-    def _decode[Answer](self, answer: object, kind: type[Answer]) -> Answer:
-        return decode_answer(answer, kind, self._marathon.url)
+        answer = self._marathon.request("PUT", f"{PATH}/{quote(name)}", body, query)
+        return decode_answer(answer, SecretStatus, self._marathon.url)

@@ -13,7 +13,7 @@ import json
 import os
 import signal
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from typing import Any, NewType, Protocol
 
@@ -74,14 +74,14 @@ def choose_instance(state: AppState, name: str | None) -> Instance:
     )
 
 
-def choose_task(id: str, instance: Instance, container: str | None, running: Callable[[str], bool]) -> tuple[str, str]:
+def choose_task(id: str, instance: Instance, container: str | None, running: Collection[str]) -> tuple[str, str]:
     """Return the id of the task in which to run the command, and the name of that task's container.
 
     `id` is the id of the app or pod. An app's instance has a single task, and the returned name is "".
 
     A pod's instance has a task for each container. The argument `container` selects a container by name, and the
-    default is the first running container. `running` is a function that tells whether the task with a given id is
-    running. Raises UsageError if there is no such container.
+    default is the first running container. `running` has the ids of the running tasks. Raises UsageError if there is
+    no such container.
     """
     # The task id of a pod's container is the instance's id, a dot, and the container's name, perhaps with a suffix.
     tasks = {task.removeprefix(f"{instance.task}.").partition(".")[0]: task for task in instance.containers}
@@ -92,40 +92,12 @@ def choose_task(id: str, instance: Instance, container: str | None, running: Cal
 
     name = container
     if not name:
-        running_names = (name for name, task in tasks.items() if running(task))
+        running_names = (name for name, task in tasks.items() if task in running)
         first_name = next(iter(tasks))
         name = next(running_names, first_name)
     if name not in tasks:
         raise UsageError(f"{id} has no container {name}", fix=f"choose one of: {', '.join(tasks)}")
     return tasks[name], name
-
-
-def running_containers(agent_state: Json) -> dict[str, ContainerId]:
-    """Return the container id of each running task in an agent's `/state`, by task id."""
-    containers = {}
-    for framework in agent_state.get("frameworks") or ():
-        for executor in framework.get("executors") or ():
-            for task in executor.get("tasks") or ():
-                container_ids = [
-                    (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
-                ]
-                # Use the container id from the newest status that has one. Older statuses can be wrong: in a pod, a
-                # task's first status has the id of the executor's container, where a command might run as root. Fall
-                # back on the executor's container only if no status has a container id.
-                if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
-                    newest = next(filter(None, reversed(container_ids)), {"value": executor["container"]})
-                    containers[task["id"]] = ContainerId(newest)
-    return containers
-
-
-def is_docker_task(agent_state: Json, id: str) -> bool:
-    """Whether a task in an agent's `/state` runs in Docker."""
-    return any(
-        task["id"] == id and (task.get("container") or {}).get("type") == "DOCKER"
-        for framework in agent_state.get("frameworks") or ()
-        for executor in framework.get("executors") or ()
-        for task in executor.get("tasks") or ()
-    )
 
 
 class TaskAgent:
@@ -141,19 +113,36 @@ class TaskAgent:
 
     def running_containers(self) -> dict[str, ContainerId]:
         """Return the container id of each running task, by task id. Raises MesosctlError."""
-        return running_containers(self._fetch_state())
+        containers = {}
+        for executor, task in self._list_tasks():
+            container_ids = [
+                (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
+            ]
+            # Use the container id from the newest status that has one. Older statuses can be wrong: in a pod, a task's
+            # first status has the id of the executor's container, where a command might run as root. Fall back on the
+            # executor's container only if no status has a container id.
+            if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
+                newest = next(filter(None, reversed(container_ids)), {"value": executor["container"]})
+                containers[task["id"]] = ContainerId(newest)
+        return containers
 
-    def runs_in_docker(self, task: str) -> bool:
+    def runs_in_docker(self, id: str) -> bool:
         """Check whether the task with this id runs in Docker. Raises MesosctlError."""
-        return is_docker_task(self._fetch_state(), task)
+        return any(
+            task["id"] == id and (task.get("container") or {}).get("type") == "DOCKER" for _, task in self._list_tasks()
+        )
 
-    def _fetch_state(self) -> Json:
-        """Return the agent's `/state`. Raises MesosctlError."""
+    def _list_tasks(self) -> Iterator[tuple[Json, Json]]:
+        """Yield each task in the agent's `/state` as a pair (executor, task). Raises MesosctlError."""
         with closing(self.connect()) as server:
             answer = server.get("/state")
         if answer.status != 200:
             raise self.make_error(answer.status, answer.body)
-        return dict(answer.json)
+
+        for framework in answer.json.get("frameworks") or ():
+            for executor in framework.get("executors") or ():
+                for task in executor.get("tasks") or ():
+                    yield executor, task
 
     def call(self, kind: str, **fields: object) -> Json:
         """Make a call of the agent's operator API, and return the result in its response. Raises MesosctlError."""

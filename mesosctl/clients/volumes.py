@@ -7,6 +7,7 @@ requests use only the route `/state`, which is the same in every release of meso
 
 import re
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any
@@ -91,11 +92,8 @@ def ask_agents(cluster: DeclaredCluster, connect: Connect, hosts: Sequence[Host]
 
     def ask(host: Host) -> AgentReport:
         try:
-            server = connect(endpoints.build_service_url(cluster, host, Role.AGENT))
-            try:
+            with closing(connect(endpoints.build_service_url(cluster, host, Role.AGENT))) as server:
                 state = request_agent_json(server, host.name, "GET", "/state")
-            finally:
-                server.close()
         except MesosctlError as error:
             return AgentReport(host.name, error=error)
         return parse_agent_state(host.name, state, cluster.agent(host).work_dir)
@@ -165,7 +163,7 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
     tasks = (
         Task(
             host=host,
-            app=_decode_app_id(_MARATHON_TASK.fullmatch(task_id)),
+            app=app_of_task(task_id),
             id=task_id,
             framework=facts.framework_names.get(framework_id, framework_id),
             framework_id=framework_id,
@@ -235,10 +233,9 @@ def _parse_tasks(host: str, state: Json) -> Iterator[Task]:
     for framework in state.get("frameworks") or ():
         for executor in framework.get("executors") or ():
             for task in (*(executor.get("tasks") or ()), *(executor.get("queued_tasks") or ())):
-                app = app_of_task(task["id"])
                 yield Task(
                     host=host,
-                    app=app,
+                    app=app_of_task(task["id"]),
                     id=task["id"],
                     framework=framework.get("name") or framework["id"],
                     framework_id=framework["id"],

@@ -63,8 +63,7 @@ def find_exec_target(
     chosen_instance = choose_instance(app, instance)
     agent = TaskAgent(make_agent_client_factory(connection, chosen_instance, agent_user), chosen_instance.host)
     containers_by_task = agent.running_containers()
-    # The last argument tells `choose_task` whether a task is running.
-    task, container_name = choose_task(app.id, chosen_instance, container, containers_by_task.__contains__)
+    task, container_name = choose_task(app.id, chosen_instance, container, containers_by_task)
     place = f"{app.id}, instance {chosen_instance.short} on {chosen_instance.host}"
     if container_name:
         place = f"container {container_name} of {place}"
@@ -74,14 +73,10 @@ def find_exec_target(
     has_alternatives = len(app.instances) > 1 or len(chosen_instance.tasks) > 1
     cluster = connection.cluster  # None if the user has no inventory
     if cluster and not cluster.can(Capability.DOCKER_EXEC) and agent.runs_in_docker(task):
-        return ExecTarget(
-            place=place,
-            has_alternatives=has_alternatives,
-            open=_make_ssh_opener(cluster, chosen_instance.host, containers_by_task[task]),
-        )
-    return ExecTarget(
-        place=place, has_alternatives=has_alternatives, open=partial(TaskSession, agent, containers_by_task[task])
-    )
+        open_session = _make_ssh_opener(cluster, chosen_instance.host, containers_by_task[task])
+    else:
+        open_session = partial(TaskSession, agent, containers_by_task[task])
+    return ExecTarget(place=place, has_alternatives=has_alternatives, open=open_session)
 
 
 def _make_ssh_opener(

@@ -101,8 +101,8 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             _require_right_to_deploy(connection, app)
         job = define_job_for_app(task, app, own_groups) if app else define_one_off_job(task, own_groups)
 
-        # A dry run, which raises an error if Marathon would refuse the job.
-        jobs.preview_put(job, exists=False)
+        # This raises an error if Marathon would refuse the job.
+        jobs.put(job, exists=False, dry_run=True)
         return JobRunPlan(
             id=job["id"],
             title=task.cmd or task.image or "",

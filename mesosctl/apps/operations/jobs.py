@@ -168,10 +168,10 @@ def _drop_fields(job: Definition, findings: Sequence[Finding]) -> Definition:
 def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:
     """Return whether a job is created, updated or unchanged, with the diff of an update.
 
-    The stored job has Marathon's default values filled in. To make the new definition comparable, `preview_put` has
+    The stored job has Marathon's default values filled in. To make the new definition comparable, a dry run has
     Marathon fill in the same defaults, without storing anything.
     """
-    after = extract_definition(jobs.preview_put(definition.body, exists=stored is not None))
+    after = extract_definition(jobs.put(definition.body, exists=stored is not None, dry_run=True))
     if stored is None:
         return JobChange(definition=definition, kind="create")
     before = extract_definition(stored)
