@@ -21,7 +21,6 @@ from pathlib import Path
 lazy import secrets
 lazy import subprocess
 lazy import tempfile
-lazy import urllib.error
 lazy import urllib.request
 
 from mesosctl.dev.docker import DEFAULT_SOCKET, find_reachable_socket, remove_containers
@@ -126,23 +125,23 @@ def start(*, keep: bool, chosen_ports: Mapping[str, int] | None = None) -> DevCl
     folder.mkdir(exist_ok=True, mode=0o700)
 
     docker_socket = find_reachable_socket()
-    docker = bool(docker_socket)
-    urls = {program: f"http://localhost:{port}" for program, port in ports.items()}
-
     processes: dict[str, int] = {}
+
+    def describe_cluster() -> DevCluster:
+        return DevCluster(
+            processes=processes,
+            started={program: _read_start_time(process) for program, process in processes.items()},
+            urls={program: f"http://localhost:{port}" for program, port in ports.items()},
+            folder=str(folder),
+            keep=keep,
+            docker=bool(docker_socket),
+            docker_socket=docker_socket,
+        )
+
     try:
         for program, arguments in _build_arguments(folder, ports, docker_socket).items():
             processes[program] = _spawn(program, arguments, folder)
-        started = {program: _read_start_time(process) for program, process in processes.items()}
-        cluster = DevCluster(
-            processes=processes,
-            started=started,
-            urls=urls,
-            folder=str(folder),
-            keep=keep,
-            docker=docker,
-            docker_socket=docker_socket,
-        )
+        cluster = describe_cluster()
         write_atomically(_record_path(), json.dumps(asdict(cluster)), sync=False)
         _wait_until_ready(cluster)
     except BaseException as error:
@@ -151,18 +150,7 @@ def start(*, keep: bool, chosen_ports: Mapping[str, int] | None = None) -> DevCl
         # After Ctrl-C, also delete the cluster's folder. After an error, keep the folder, so that the user can read the
         # logs.
         if isinstance(error, KeyboardInterrupt):
-            started = {program: _read_start_time(process) for program, process in processes.items()}
-            stop(
-                DevCluster(
-                    processes=processes,
-                    started=started,
-                    urls=urls,
-                    folder=str(folder),
-                    keep=keep,
-                    docker=docker,
-                    docker_socket=docker_socket,
-                )
-            )
+            stop(describe_cluster())
         raise
     return cluster
 
@@ -329,7 +317,7 @@ def _fetch_json(url: str) -> Mapping[str, object]:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
             document: Mapping[str, object] = json.load(answer)
             return document
-    except OSError, ValueError, urllib.error.URLError:
+    except OSError, ValueError:
         return {}
 
 
