@@ -92,16 +92,6 @@ class Definition:
         members = _flatten_members(self.body, self.kind, ROOT, ())
         return [replace(self, body=body, node=find_node(self.node, *steps)) for body, steps in members]
 
-    @property
-    def apps(self) -> list[tuple[str, Json]]:
-        """The absolute id and the JSON of each app in this definition.
-
-        For a pod, the list is empty. For an app, the list has only that app.
-        """
-        if self.is_group:
-            return list_group_apps(self.body)
-        return [] if self.is_pod else [(self.id, self.body)]
-
 
 def read_all(sources: Sequence[str], variables: Variables = NO_VARIABLES) -> list[Definition]:
     """Return the definitions in these files and folders, as `read` does. Each file is read once."""
@@ -207,15 +197,6 @@ def list_group_members(group: Json) -> list[Definition]:
     # The first argument of `Definition` names the source of the JSON. A definition only counts as a group if it has the
     # field `groups`, so make sure that the field exists. `assign_id` makes the ids of the group's members absolute.
     return assign_id(Definition("Marathon", {"groups": [], **group}), None).members
-
-
-def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
-    """Return the absolute id and the JSON of each app in a group and its subgroups. `base` is the parent's id."""
-    base = make_absolute(str(group.get("id") or ""), base)
-    direct_apps = [(make_absolute(str(app.get("id") or ""), base), app) for app in _filter_objects(group.get("apps"))]
-    subgroups = _filter_objects(group.get("groups"))
-    nested_apps = [app for subgroup in subgroups for app in list_group_apps(subgroup, base)]
-    return direct_apps + nested_apps
 
 
 def _flatten_members(body: Json, kind: Kind, base: str, steps: Steps) -> Iterator[tuple[Json, Steps]]:

@@ -146,11 +146,9 @@ class AppReport:
     def works(self) -> bool:
         """Whether the app is known to run, and to be served at every URL that its definition asks for."""
         is_unconfirmed = any(url.required for url in self.access.unconfirmed)
-        lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
-        is_unchecked = any(warning.code == WarningCode.PORT_UNANSWERED for warning in self.access.warnings)
-        is_unserved = self.access.unserved or self.stale_balancer_warnings
-        is_withdrawn = any(warning.code == WarningCode.WITHDRAWN_BUILD for warning in self.access.warnings)
-        return not (self.doubts or is_unserved or is_unconfirmed or lacks_certificate or is_unchecked or is_withdrawn)
+        codes = (WarningCode.NO_CERTIFICATE, WarningCode.PORT_UNANSWERED, WarningCode.WITHDRAWN_BUILD)
+        has_fault = self.stale_balancer_warnings or any(warning.code in codes for warning in self.access.warnings)
+        return not (self.doubts or self.access.unserved or is_unconfirmed or has_fault)
 
 
 @frozen(kw_only=True)

@@ -260,15 +260,6 @@ class DeploymentTracker:
             self._explain_failure(error)
             raise
 
-    def make_lenient_failure_detector(self, definitions: Mapping[str, Spec]) -> FailureDetector:
-        """Return a failure detector that does not treat a closed port as a failure.
-
-        Use such a detector for definitions that have run before.
-        """
-        return FailureDetector(
-            definitions, self.options.patience, apps_with_unserved_urls=self._apps_with_unserved_urls
-        )
-
     def follow_rollback(self, ids: Sequence[str], deployment: Deployment) -> None:
         """Wait until the versions that a deployment restores work, and report on the apps. Raises DeploymentError."""
         title = self._announce_deployment(ids, deployment, f"roll back {', '.join(ids)}")
@@ -311,7 +302,6 @@ class DeploymentTracker:
         failure_detector: FailureDetector | None = None,
         explains_crashes: bool = False,
         finds_causes: bool = False,
-        timeout: float | None = None,
     ) -> None:
         """Poll Marathon and emit each snapshot until the goal is reached. Raises DeploymentError.
 
@@ -326,7 +316,7 @@ class DeploymentTracker:
         self.emit(WatchBegan(title=title, ids=tuple(ids)))
         try:
             for snapshot in watch_deployments(
-                self.connection.marathon, ids, deployments, goal, timeout=timeout or self.options.timeout
+                self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout
             ):
                 self.last = snapshot
                 # The counts of a restored version would read as if the release had succeeded.

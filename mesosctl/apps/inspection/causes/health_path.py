@@ -2,7 +2,7 @@
 
 import re
 
-from mesosctl.apps.inspection.causes.cause import Cause
+from mesosctl.apps.inspection.causes.cause import Cause, make_cause_with_fields
 from mesosctl.clients.answers import Spec
 from mesosctl.support.snippets import format_yaml_lines
 
@@ -38,12 +38,8 @@ def explain_health_error(spec: Spec, error: str, last_good: Spec | None = None) 
             problem=problem, advice=f"{advice}, such as:", lines=tuple(lines), changes={"healthChecks.0.path": "/"}
         )
     port_check = [{"protocol": "TCP", "portIndex": checks[0].get("portIndex") or 0}]
-    return Cause(
-        problem=problem,
-        advice=f"{advice}, or check only that its port is open:",
-        lines=tuple(format_yaml_lines({"healthChecks": port_check})),
-        changes={"healthChecks": port_check},
-    )
+    advice += ", or check only that its port is open:"
+    return make_cause_with_fields(problem, advice, {"healthChecks": port_check})
 
 
 def _list_checked_paths(spec: Spec) -> list[str]:

@@ -140,7 +140,8 @@ class TestRead:
         text = "id: g\napps: [{id: a}, {id: /g/b}]\ngroups: [{id: h, apps: [{id: ../c}, {id: d}]}]\n"
         (found,) = read(write(tmp_path, text))
         assert found.is_group
-        assert [id for id, _ in assign_id(found, None).apps] == ["/g/a", "/g/b", "/g/c", "/g/h/d"]
+        apps = [member.id for member in assign_id(found, None).members if member.kind == "app"]
+        assert apps == ["/g/a", "/g/b", "/g/c", "/g/h/d"]
 
 
 HOST = {"id": "/host", "cmd": "x", "ports": [0]}
