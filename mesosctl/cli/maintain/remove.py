@@ -9,6 +9,8 @@ Both commands also accept a host that the inventory file no longer lists. There 
 - The operator has deleted the entry by hand. The entry is restored first, and the host is then removed as usual.
 """
 
+from typing import Any
+
 import click
 
 from mesosctl.apps.inspection.connection import ClusterConnection
@@ -31,18 +33,7 @@ from mesosctl.operations.hosts.replace import Replace
 @click.argument("host", shell_complete=complete_host)
 @accept_side_effects_option
 @departure_options("HOST")
-def remove(
-    host: str,
-    force: bool,
-    keep_stopped: bool | None,
-    delete_volumes: bool,
-    dry_run: bool,
-    yes: bool,
-    timeout: float,
-    accepted: tuple[str, ...],
-    options: RunOptions,
-    connection: ClusterConnection,
-) -> ExitCode:
+def remove(host: str, **options: Any) -> ExitCode:
     """Take a host out of the cluster permanently.
 
     The command lists what it will do, and asks for confirmation. It then moves the host's tasks to other agents, as
@@ -58,21 +49,7 @@ def remove(
     Example:
       mesosctl remove a3
     """
-    session = open_host_session(connection, options)
-    if has_left_inventory(session.cluster, host):
-        return _finish_departure(session, host, "remove", yes=yes, dry_run=dry_run, accepted=accepted)
-
-    inventory = _restore_inventory_entry(session, host)
-    operation = Remove(
-        require_host(session.cluster, host),
-        force=force,
-        timeout=timeout,
-        delete_volumes=delete_volumes,
-        keep_stopped=keep_stopped,
-        meter=show_transfer_progress,
-        inventory=inventory,
-    )
-    return session.perform(operation, RemoveView(session, host), yes=yes, dry_run=dry_run, accepted=accepted)
+    return _remove_host(host, successor=None, **options)
 
 
 @click.command(short_help="Replace a host with a new one.")
@@ -81,19 +58,7 @@ def remove(
 @click.argument("new", metavar="NEW=ADDRESS")
 @accept_side_effects_option
 @departure_options("OLD")
-def replace(
-    old: str,
-    new: str,
-    force: bool,
-    keep_stopped: bool | None,
-    delete_volumes: bool,
-    dry_run: bool,
-    yes: bool,
-    timeout: float,
-    accepted: tuple[str, ...],
-    options: RunOptions,
-    connection: ClusterConnection,
-) -> ExitCode:
+def replace(old: str, new: str, **options: Any) -> ExitCode:
     """Replace a host with a new one.
 
     The new host gets the name NEW, and the roles and settings of OLD. The command lists what it will do, and asks for
@@ -107,13 +72,33 @@ def replace(
     Example:
       mesosctl replace m2 m4=192.0.2.14
     """
-    session = open_host_session(connection, options)
-    if has_left_inventory(session.cluster, old):
-        return _finish_departure(session, old, "replace", yes=yes, dry_run=dry_run, accepted=accepted)
+    return _remove_host(old, successor=new, **options)
 
-    inventory = _restore_inventory_entry(session, old)
+
+def _remove_host(
+    host: str,
+    *,
+    successor: str | None,
+    force: bool,
+    keep_stopped: bool | None,
+    delete_volumes: bool,
+    dry_run: bool,
+    yes: bool,
+    timeout: float,
+    accepted: tuple[str, ...],
+    options: RunOptions,
+    connection: ClusterConnection,
+) -> ExitCode:
+    """Remove a host, or replace it with the `successor`, which has the form NEW=ADDRESS."""
+    session = open_host_session(connection, options)
+    if has_left_inventory(session.cluster, host):
+        echo(f"{host} has already left the inventory; this will update the other hosts.")
+        finish = FinishDeparture("remove" if successor is None else "replace", host)
+        return session.perform(finish, FinishDepartureView(session, host), yes=yes, dry_run=dry_run, accepted=accepted)
+
+    inventory = _restore_inventory_entry(session, host)
     removal = Remove(
-        require_host(session.cluster, old),
+        require_host(session.cluster, host),
         force=force,
         timeout=timeout,
         delete_volumes=delete_volumes,
@@ -121,18 +106,10 @@ def replace(
         meter=show_transfer_progress,
         inventory=inventory,
     )
-    operation = Replace(session.cluster, removal, new)
-    return session.perform(operation, ReplaceView(session, old), yes=yes, dry_run=dry_run, accepted=accepted)
-
-
-def _finish_departure(
-    session: Session, name: str, action: str, *, yes: bool, dry_run: bool, accepted: tuple[str, ...]
-) -> ExitCode:
-    """Finish an interrupted `remove` or `replace` that has already deleted the host from the inventory."""
-    echo(f"{name} has already left the inventory; this will update the other hosts.")
-    return session.perform(
-        FinishDeparture(action, name), FinishDepartureView(session, name), yes=yes, dry_run=dry_run, accepted=accepted
-    )
+    if successor is None:
+        return session.perform(removal, RemoveView(session, host), yes=yes, dry_run=dry_run, accepted=accepted)
+    replacement = Replace(session.cluster, removal, successor)
+    return session.perform(replacement, ReplaceView(session, host), yes=yes, dry_run=dry_run, accepted=accepted)
 
 
 def _restore_inventory_entry(session: Session, name: str) -> bytes | None:
