@@ -16,7 +16,7 @@ from contextlib import closing, contextmanager
 from typing import ClassVar, Protocol
 
 from mesosctl.cli import envelope
-from mesosctl.cli.screen import Fields
+from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 
 
@@ -94,7 +94,8 @@ class View[P: ShownPlan, R]:
 class MarathonView[P: ShownPlan, E, R](View[P, R]):
     """The view of an operation on Marathon, which emits events of type `E` between its plan and its outcome."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, quiet: bool = False) -> None:
+        self.quiet = quiet
         self.events: list[E] = []
         """The events so far. `document` uses them to report how far a failed operation got."""
 
@@ -109,6 +110,10 @@ class MarathonView[P: ShownPlan, E, R](View[P, R]):
 
     def show_event(self, event: E) -> None:
         """Print what has just happened."""
+
+    def show_unless_quiet(self, line: str, colour: str | None = None) -> None:
+        if not self.quiet:
+            echo(line, escape=True, colour=colour)
 
 
 class Presenter[P: ShownPlan, R]:

@@ -138,11 +138,8 @@ class CancelView(AppsView[CancelPlan]):
     def __init__(self, *, quiet: bool, suggest: Callable[[str], str]) -> None:
         super().__init__(quiet=quiet)
         self._suggest = suggest
-        self._abandoned_deployment: str | None = None
-        """With `--keep`, the id of the deployment that is stopped without being undone. Otherwise None."""
 
     def show_plan(self, plan: CancelPlan, *, dry_run: bool) -> None:
-        self._abandoned_deployment = plan.deployment if plan.keeps_changes else None
         if not plan.deployment:
             self.show_unless_quiet(
                 f"{plan.id} is not being deployed; to undo its last change: {self._suggest(f'rollback {plan.id}')}"
@@ -156,5 +153,5 @@ class CancelView(AppsView[CancelPlan]):
         return False
 
     def show_outcome(self, plan: CancelPlan, outcome: AppsOutcome) -> None:
-        if self._abandoned_deployment:
-            self.show_unless_quiet(f"✔ the deployment {self._abandoned_deployment} is cancelled", "green")
+        if plan.deployment and plan.keeps_changes:
+            self.show_unless_quiet(f"✔ the deployment {plan.deployment} is cancelled", "green")

@@ -49,8 +49,7 @@ class AppsView[AnyPlan: AppsPlan](MarathonView[AnyPlan, AppEvent, AppsOutcome]):
     """
 
     def __init__(self, *, quiet: bool) -> None:
-        super().__init__()
-        self.quiet = quiet
+        super().__init__(quiet=quiet)
         self._progress: ProgressDisplay | None = None
 
     def show_changes(self, plan: AnyPlan, *, dry_run: bool) -> None:
@@ -70,10 +69,6 @@ class AppsView[AnyPlan: AppsPlan](MarathonView[AnyPlan, AppEvent, AppsOutcome]):
     def build_app_fields(self, plan: AnyPlan, change: SpecChange) -> Fields:
         """Return the fields that this command adds to one app's entry in the document."""
         return {}
-
-    def show_unless_quiet(self, line: str, colour: str | None = None) -> None:
-        if not self.quiet:
-            echo(line, escape=True, colour=colour)
 
     def show_plan(self, plan: AnyPlan, *, dry_run: bool) -> None:
         """Print the planned changes, what they will destroy, and the warnings."""

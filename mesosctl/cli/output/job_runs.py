@@ -42,8 +42,7 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
     """
 
     def __init__(self, *, quiet: bool, has_input: Callable[[], bool]) -> None:
-        super().__init__()
-        self._quiet = quiet
+        super().__init__(quiet=quiet)
         self._has_input = has_input
         self._has_warned_of_input = False
         self.failed: RunStatus | None = None
@@ -53,14 +52,14 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
         self._warn_of_input()
         if dry_run:
             show_would_change(f"run {plan.title}" + (f" with the settings of {plan.app}" if plan.app else ""))
-        if plan.omitted_volumes and not self._quiet:
+        if plan.omitted_volumes and not self.quiet:
             paths = ", ".join(plan.omitted_volumes)
             echo(f"note: the job does not get the volumes of {plan.app}: {paths}", escape=True, err=True)
 
     def show_event(self, event: RunEvent) -> None:
-        if isinstance(event, RunStarted) and not self._quiet:
+        if isinstance(event, RunStarted) and not self.quiet:
             show_remark(event.run.job_id, f"run {event.run.id} started")
-        elif isinstance(event, RunRemark) and not self._quiet:
+        elif isinstance(event, RunRemark) and not self.quiet:
             show_remark(event.job, event.text)
 
     def show_outcome(self, plan: JobRunPlan, outcome: RunStatus) -> None:
@@ -93,21 +92,16 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
 class StopJobView(MarathonView[JobStopPlan, RunStatus, Sequence[RunStatus]]):
     """Prints each run that `job stop` stops."""
 
-    def __init__(self, *, quiet: bool) -> None:
-        super().__init__()
-        self._quiet = quiet
-
     def show_plan(self, plan: JobStopPlan, *, dry_run: bool) -> None:
         if dry_run:
             for run in plan.runs:
                 echo(f"run {run.id} of {plan.id} would be stopped", escape=True)
-        if not plan.runs and not self._quiet:
-            echo(f"{plan.id} has no run to stop", escape=True)
+        if not plan.runs:
+            self.show_unless_quiet(f"{plan.id} has no run to stop")
 
     def show_event(self, event: RunStatus) -> None:
-        if not self._quiet:
-            state = f"has ended: {event.message}" if event.completed_at else "is being stopped"
-            echo(f"run {event.id} of {event.job_id} {state}", escape=True)
+        state = f"has ended: {event.message}" if event.completed_at else "is being stopped"
+        self.show_unless_quiet(f"run {event.id} of {event.job_id} {state}")
 
     def document(self, plan: JobStopPlan | None, outcome: Sequence[RunStatus] | None) -> Fields:
         if plan is None:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from mesosctl.apps.operations.job_groups import GroupJobs
 from mesosctl.apps.operations.jobs import JobApplied, JobChange, JobRemoval, JobRemovalPlan, JobsPlan
 from mesosctl.cli.output.diffs import show_diff
-from mesosctl.cli.output.verdict import build_verdict_document, show_warnings
+from mesosctl.cli.output.verdict import build_findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
 from mesosctl.support.text import plural
@@ -25,8 +25,7 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
     """Prints whether each job was created, updated or unchanged. A dry run also prints the diff of its definition."""
 
     def __init__(self, *, quiet: bool) -> None:
-        super().__init__()
-        self._quiet = quiet
+        super().__init__(quiet=quiet)
         self._dry_run = False
 
     def show_plan(self, plan: JobsPlan, *, dry_run: bool) -> None:
@@ -40,7 +39,7 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
                 echo(f"{change.id} {_PLANNED_WORDS[change.kind]}", escape=True)
 
     def show_event(self, event: JobApplied) -> None:
-        if self._quiet:
+        if self.quiet:
             return
         line = f"{event.change.id} {_DONE_WORDS[event.change.kind]}"
         echo(f"{line}; next run: {format_local_time(event.next_run_at)}" if event.next_run_at else line, escape=True)
@@ -48,7 +47,7 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
     def document(self, plan: JobsPlan | None, outcome: Sequence[JobChange] | None) -> Fields:
         if plan is None:
             return {}
-        return {"jobs": self.list_changes(plan), "findings": build_verdict_document(plan.verdict)["findings"]}
+        return {"jobs": self.list_changes(plan), "findings": build_findings_document(plan.verdict)}
 
     def list_changes(self, plan: JobsPlan | None) -> list[Fields]:
         """Return the items for the document's field `jobs`."""
@@ -60,8 +59,7 @@ class DestroyJobsView(MarathonView[JobRemovalPlan, JobRemoval, Sequence[JobRemov
     """Prints each job that is destroyed, and how many of its runs are stopped."""
 
     def __init__(self, *, quiet: bool) -> None:
-        super().__init__()
-        self._quiet = quiet
+        super().__init__(quiet=quiet)
         self._planned: Sequence[JobRemoval] = ()
         """The removals that a dry run has planned. It is empty in a real run."""
 
@@ -71,7 +69,7 @@ class DestroyJobsView(MarathonView[JobRemovalPlan, JobRemoval, Sequence[JobRemov
             _show_removal(removal, "would be destroyed")
 
     def show_event(self, event: JobRemoval) -> None:
-        if not self._quiet:
+        if not self.quiet:
             _show_removal(event, "destroyed")
 
     def document(self, plan: JobRemovalPlan | None, outcome: Sequence[JobRemoval] | None) -> Fields:

@@ -33,8 +33,7 @@ class _SecretView[P: MarathonPlan, R](MarathonView[P, Never, R]):
     """
 
     def __init__(self, connection: ClusterConnection, name: str, *, quiet: bool = False) -> None:
-        super().__init__()
-        self._quiet = quiet
+        super().__init__(quiet=quiet)
         self._connection = connection
         self._name = name
 
@@ -57,8 +56,7 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
             echo(f"{self._name} would be {'replaced' if plan.replaced else 'created'}", escape=True)
 
     def show_outcome(self, plan: SetSecretPlan, outcome: StoredSecret) -> None:
-        if not self._quiet:
-            echo(_SET_MESSAGES[outcome.change].format(self._name), escape=True)
+        self.show_unless_quiet(_SET_MESSAGES[outcome.change].format(self._name))
         self._show_restart_command(outcome.secret)
 
     def document(self, plan: SetSecretPlan | None, outcome: StoredSecret | None) -> Fields:
