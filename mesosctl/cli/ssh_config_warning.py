@@ -5,8 +5,5 @@ lazy from mesosctl.cli import screen
 
 
 def print_ssh_config_warnings() -> None:
-    if not (hosts_by_warning := config_warnings.take_all()):
-        return
-
-    for warning, hosts in hosts_by_warning.items():
+    for warning, hosts in config_warnings.take_all().items():
         screen.echo(f"warning: {warning.replace('{hosts}', ','.join(sorted(hosts)))}", wrap=True, err=True)

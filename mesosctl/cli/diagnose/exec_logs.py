@@ -119,15 +119,12 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
 
 
 def _exec_document(command_line: str, outcomes: Mapping[str, ExecResult], report: Report) -> dict[str, object]:
-    def failure_document(host: str) -> dict[str, str] | None:
-        host_failure = report.hosts[host].failure
-        return asdict(host_failure) if host_failure else None
-
+    failures = build_failures_document(report)
     return {
         "cluster": report.cluster,
         "command": command_line,
         "hosts": {
-            name: {"status": outcome.status, "output": "\n".join(outcome.lines), "failure": failure_document(name)}
+            name: {"status": outcome.status, "output": "\n".join(outcome.lines), "failure": failures.get(name)}
             for name, outcome in outcomes.items()
         },
     }

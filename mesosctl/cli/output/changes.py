@@ -84,11 +84,8 @@ def group_changes(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHost
 
 
 def format_change_line(text: str, hosts: Sequence[str], host_count: int) -> str:
-    return f"{click.style(text, fg='yellow')} {_format_hosts(hosts, host_count)}"
-
-
-def _format_hosts(hosts: Sequence[str], host_count: int) -> str:
-    return click.style(format_on_hosts(hosts, host_count), fg="bright_black")
+    where = format_on_hosts(hosts, host_count)
+    return f"{click.style(text, fg='yellow')} {click.style(where, fg='bright_black')}"
 
 
 def _colour_diff_line(line: str) -> str:

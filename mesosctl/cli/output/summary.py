@@ -95,9 +95,8 @@ def build_failures_document(report: Report) -> dict[str, dict[str, str]]:
 
 
 def _build_host_document(host: HostReport) -> dict[str, Any]:
-    failure = host.failure
     return {
-        "failure": failure and {"cause": failure.cause, "message": failure.message, "fix": failure.fix},
+        "failure": host.failure and asdict(host.failure),
         "notes": list(host.notes),
         "stages": [
             {
@@ -196,14 +195,13 @@ def _format_failures_briefly(report: Report, width: int) -> list[str]:
 
 def _format_group_heading(group: FailureGroup, width: int) -> str:
     """Return the hosts and the cause, which precede the message of the group's example."""
-    heading = _colour_red(f"{host_list(group.hosts, width // 2)}: {group.example.cause}: ")
+    heading = click.style(f"{host_list(group.hosts, width // 2)}: {group.example.cause}: ", fg="red")
     return heading if group.is_uniform else f"{heading}e.g. "
 
 
 def _list_failed_hosts(report: Report) -> list[tuple[str, HostFailure]]:
     """Return the name and failure of each failed host. A host that was only stopped by Ctrl-C does not count."""
-    failures = ((name, host.failure) for name, host in report.hosts.items() if host.failure)
-    return [(name, failure) for name, failure in failures if failure.cause != "interrupted"]
+    return [(name, failure) for name, failure in report.failures.items() if failure.cause != "interrupted"]
 
 
 def _format_interruption(report: Report, width: int) -> list[str]:
@@ -229,10 +227,6 @@ def _format_interruption(report: Report, width: int) -> list[str]:
     rows = [f"  {host_list(hosts, width // 2)}: {stopped_at}" for stopped_at, hosts in groups.items()]
     stop_lines = ["Stopped at:", *rows] if rows else []
     return ["", *stop_lines, CONTINUE]  # CONTINUE is the advice to run the command again
-
-
-def _colour_red(text: str) -> str:
-    return click.style(text, fg="red")
 
 
 def _format_notes(report: Report, width: int, *, verbose: bool) -> list[str]:

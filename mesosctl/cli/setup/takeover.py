@@ -6,6 +6,7 @@ and tells the operator what was found and what to do next.
 """
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from mesosctl.cli.common import RunOptions
@@ -81,31 +82,28 @@ def _show_findings(
     name of the new inventory file, or "" if the inventory was printed to standard output. In that case, this function
     prints to standard error.
     """
-    to_stderr = not written
+    show = partial(echo, err=not written)
 
-    echo(f"{written} written:" if written else "found:", err=to_stderr)
+    show(f"{written} written:" if written else "found:")
     for name, settings in draft.hosts.items():
-        echo(f"  {name} ({settings['address']}): {', '.join(settings['roles'])}", err=to_stderr)
+        show(f"  {name} ({settings['address']}): {', '.join(settings['roles'])}")
 
     if unread_hosts:
-        echo(
-            "\nThese hosts belong to the cluster and were not read; their roles are as the other hosts report them:",
-            err=to_stderr,
-        )
+        show("\nThese hosts belong to the cluster and were not read; their roles are as the other hosts report them:")
         for other in unread_hosts:
-            echo(f"  {other.name} ({other.address})", err=to_stderr)
+            show(f"  {other.name} ({other.address})")
         all_addresses = " ".join(
             [*(target.address for target in given_hosts), *(other.address for other in unread_hosts)]
         )
-        echo(f"To read them too: mesosctl init --from {all_addresses} --output ANOTHER_FILE", err=to_stderr)
+        show(f"To read them too: mesosctl init --from {all_addresses} --output ANOTHER_FILE")
 
     # A remark describes a setting that was found on a host, but that the inventory does not express.
     if draft.remarks:
-        echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
+        show("\nOn the hosts, but not in the inventory:")
         for remark in draft.remark_lines:
-            echo(f"  - {remark}", err=to_stderr)
+            show(f"  - {remark}")
 
     if draft.secrets:
-        echo("\nSecrets are not written to the inventory. Set these variables first:", err=to_stderr)
+        show("\nSecrets are not written to the inventory. Set these variables first:")
         for secret in draft.secrets.values():
-            echo(f"  {secret.variable}: {secret.what}", err=to_stderr)
+            show(f"  {secret.variable}: {secret.what}")
