@@ -66,7 +66,6 @@ class ReportView[P: Plan, R: Outcome](ClusterView[P, R]):
     """
 
     needs_operator = True
-    """Makes the command fail at its start if nobody is at the terminal to confirm the operation."""
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=self.diff or dry_run)

@@ -40,8 +40,7 @@ def perform_on_marathon[P: marathon.MarathonPlan, E, R](
         if plan.pending and operation.changes_marathon:
             connection.require_supported_marathon()
 
-        # `plan.refusal` is an error if the operation is not allowed, and otherwise None. Show the plan before raising
-        # that error.
+        # Show the plan even if it is refused.
         presenter.show_plan(plan, is_refused=plan.refusal is not None)
         if plan.refusal:
             raise plan.refusal

@@ -72,7 +72,6 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
     """
     marathon = connection.marathon
     workload = find_app_or_pod(connection, name)
-    # Each item of the launch queue has both the decoded response (`answer`) and the original JSON (`document`).
     queue = [item for item in marathon.queue_verbatim() if item.answer.id == workload.id]
     state = specs.state_of(marathon, workload, [item.answer for item in queue])
 
@@ -110,7 +109,6 @@ def list_version_names(connection: ClusterConnection, name: str) -> list[str]:
 def fetch_stored_version(connection: ClusterConnection, name: str, version: str) -> StoredVersion:
     """Return the definition that the app or pod `name` had in this version. Raises NotFound."""
     id = absolute(name)  # with a leading slash
-    # If the block raises NotFound, `suggest_ids_if_not_found` adds similar ids to the error.
     with suggest_ids_if_not_found(connection, id):
         try:
             return StoredVersion(kind="app", definition=connection.marathon.app_at(id, version))

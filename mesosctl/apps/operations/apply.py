@@ -74,16 +74,11 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
     confirms_force: bool = False
     """Whether the user is asked before `force` replaces a deployment in progress."""
     accepted: Sequence[str] = ()
-    """The values of `--accept`.
-
-    A probable mistake in a definition stops the command, unless the mistake's code is listed here.
-    """
+    """The codes given to `--accept`."""
 
     def plan(self, connection: ClusterConnection) -> ApplyPlan:
         """Compare the files with Marathon's definitions, and return what to create, update and destroy."""
         groups_to_prune = self._find_groups_to_prune()
-        # Both `tree.specs` and `tree.present` map ids to definitions. `specs` has the apps and pods in the files, and
-        # `present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions, self.accepted)
         desired = [
             _plan_replacement(tree.present[id].body, definition) if id in tree.present else plan_creation(definition)

@@ -86,7 +86,6 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             connection.marathon, specs_to_destroy, among=specs_to_destroy
         )
 
-        # Ask Marathon for a dry run of the removal, and add its result (the "verdict") to the plan.
         return add_verdict(plan, connection, Change(removals=target_ids, force=force), command="app destroy")
 
     def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:

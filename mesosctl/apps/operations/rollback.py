@@ -57,10 +57,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes given to `--accept`.
-
-    A likely mistake in a definition stops the command, unless the mistake's code is listed here.
-    """
+    """The codes given to `--accept`."""
 
     def plan(self, connection: ClusterConnection) -> AppRollbackPlan:
         """Choose the version, decide how to return to it, and return the plan.

@@ -105,11 +105,7 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes given to `--accept`.
-
-    The command normally stops at a likely mistake in a definition, such as a misspelt field. Accepting the mistake's
-    code lets the command go on.
-    """
+    """The codes given to `--accept`."""
     container_port: int | None = None
     """The value of `--port`. The command fails if the app does not listen on this port."""
 

@@ -91,7 +91,6 @@ class SecureView(ClusterView[SecurePlan, SecureOutcome]):
     """Whether the command creates a new certificate authority and new passwords."""
     dry_run: bool
     needs_operator = True
-    """Makes the command fail at its start if nobody is at the terminal to confirm it."""
 
     def show_plan(self, plan: SecurePlan, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=dry_run)

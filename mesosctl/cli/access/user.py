@@ -183,7 +183,6 @@ class RemoveUserView(UserView):
     yes: bool
     """Whether --yes was given."""
     needs_operator = True
-    """Makes the command fail at its start if nobody is at the terminal to confirm it."""
 
     def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
         if dry_run or not self.yes:
@@ -219,7 +218,6 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
     else:
         echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL", wrap=True)
 
-    # `conclude` prints these fields if --output asks for JSON or YAML.
     return conclude(
         ExitCode.OK, lambda: {"cluster": session.cluster.name, "users": list(map(_make_user_document, users))}
     )

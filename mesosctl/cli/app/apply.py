@@ -142,18 +142,13 @@ class ApplyView(AppsView[ApplyPlan]):
     def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
         """Print what happens to each group, app and pod. Also say so if `--prune` has found nothing to destroy."""
         for group in plan.groups:
-            # `will(dry_run)` is the word "will", or "would" in a dry run.
             echo(f"the group {group.id} {will(dry_run)} {_describe_group_change(group)}", escape=True)
         super().show_changes(plan, dry_run=dry_run)
         if plan.pruned_groups and not (plan.select_changes(ChangeKind.DESTROY) or plan.obsolete_jobs.removals):
             echo(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy", escape=True)
 
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Print what happens to one app or pod, with a diff in a dry run.
-
-        Always returns True, which tells the base class to also print the consequences that Marathon predicts for the
-        change.
-        """
+        """Print what happens to one app or pod, with a diff in a dry run."""
         subject = f"{change.id} {will(dry_run)} be"
         match change.kind:
             case ChangeKind.CREATE:
@@ -174,11 +169,9 @@ class ApplyView(AppsView[ApplyPlan]):
         return True
 
     def build_command_fields(self, plan: ApplyPlan) -> Fields:
-        """Return extra fields for the top level of the JSON or YAML output."""
         return {"groups": [group.id for group in plan.groups]}
 
     def build_app_fields(self, plan: ApplyPlan, change: SpecChange) -> Fields:
-        """Return extra fields for the app's entry in the JSON or YAML output."""
         return {"old_secrets": list(plan.old_secrets.get(change.id, ()))}
 
 

@@ -98,7 +98,6 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
         return False
 
     def build_app_fields(self, plan: AppRollbackPlan, change: SpecChange) -> Fields:
-        """Return extra fields for the app's entry in the JSON or YAML output."""
         return {"version": plan.version}
 
 

@@ -50,8 +50,6 @@ def drain(
 
 @dataclass
 class DrainView(ClusterView[DrainPlan, Outcome]):
-    """The view of `mesosctl drain`."""
-
     host: str
 
     def show_plan(self, plan: DrainPlan, *, dry_run: bool) -> None:
@@ -97,8 +95,6 @@ def undrain(host: str, dry_run: bool, options: RunOptions, connection: ClusterCo
 
 @dataclass
 class UndrainView(ClusterView[Plan, Outcome]):
-    """The view of `mesosctl undrain`."""
-
     host: str
 
     def show_plan(self, plan: Plan, *, dry_run: bool) -> None:

@@ -105,7 +105,6 @@ class PatchView(ClusterView[PatchPlan, Patched]):
 
     action: str
     needs_operator = True
-    """Fail at once if nobody is at the terminal to confirm the plan."""
 
     def show_plan(self, plan: PatchPlan, *, dry_run: bool) -> None:
         if plan.turns:

@@ -92,7 +92,6 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
 
     lost_hosts: Sequence[str]
     needs_operator = True
-    """Without --yes or --dry-run, the command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: Rebuild, *, dry_run: bool) -> None:
         if plan.resumed:
@@ -142,7 +141,6 @@ class RefillView(ClusterView[Refill, Outcome]):
     """Shows the plan and the result of copying the survivors' data to emptied ZooKeeper servers."""
 
     needs_operator = True
-    """Without --yes or --dry-run, the command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: Refill, *, dry_run: bool) -> None:
         show_list(f"{self.cluster.name} will regain its quorum:", _describe_refill(plan))

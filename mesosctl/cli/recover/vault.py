@@ -63,7 +63,6 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, SecureOutcome]):
     """Shows the plan and the result of recovering a cluster's secrets."""
 
     needs_operator = True
-    """The command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: RecoveryPlan, *, dry_run: bool) -> None:
         """Print which secrets will be stored on this machine, and whether new secrets can replace them now."""

@@ -53,7 +53,6 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
 
     end_tasks: bool
     needs_operator = True
-    """The command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: FreshStart, *, dry_run: bool) -> None:
         state = "will start afresh" if plan.restarts else "has already started afresh"

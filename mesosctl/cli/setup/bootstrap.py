@@ -259,7 +259,6 @@ class ResetView(ReportView[ResetPlan, Outcome]):
 
     deletes_data: bool
     yes_option = "--yes-really NAME"
-    """The option that error messages recommend for skipping the confirmation."""
 
     def describe_new_state(self, plan: ResetPlan, report: Report) -> str:
         if self.session.limit.stages is not None or not report.count(Status.CHANGED):

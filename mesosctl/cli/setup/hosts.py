@@ -43,7 +43,6 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
       mesosctl hosts list --limit agent
     """
     cluster = load_inventory(inventory, require_secrets=False)
-    # `parse` interprets --limit, which selects some of the inventory's hosts.
     selected_hosts = parse(limit, cluster).hosts
     scans = list_stored_keys(cluster, selected_hosts)
     render(scans, output, text=_print_stored_keys, document=lambda scans: list(map(_make_server_document, scans)))

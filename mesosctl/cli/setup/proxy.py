@@ -297,7 +297,6 @@ def _show_routes(report: Report, review: RoutesReview, *, verbose: bool) -> None
     """Print the text output of `proxy test`: route tables, login attempts, overriding files and failed hosts."""
     for line in format_route_tables(review.tools_and_routes):
         echo(line)
-    # `group_by_finding` yields each distinct result once, with the hosts that have it.
     for hosts, trial in group_by_finding(review.trials):
         _print_finding(hosts, trial, _choose_colour(trial))
     _print_overrides(review)

@@ -64,7 +64,6 @@ def api(
       mesosctl api /api/v1 -d '{"type": "GET_QUOTA"}'
       mesosctl api -X PUT /weights -d @weights.json
     """
-    # `call` describes the request: its method, its body, its headers, and its `target` (the path with the query).
     call = build_api_call(path, method, None if data is None else _read_request_body(data), headers)
     with closing(choose_server(connection, call, to)) as server:
         if dry_run:

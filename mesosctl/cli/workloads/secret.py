@@ -102,7 +102,6 @@ def list_(connection: ClusterConnection) -> ExitCode:
     secrets = list_secrets(connection)
     views.show_secrets(secrets, connection.name)
     code = ExitCode.FAILED if any(secret.problem for secret in secrets) else ExitCode.OK
-    # `conclude` prints the JSON or YAML document if --output asks for one, and returns the exit code.
     return conclude(
         code, lambda: {"cluster": connection.name, "secrets": list(map(views.build_secret_document, secrets))}
     )
