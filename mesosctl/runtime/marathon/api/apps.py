@@ -18,6 +18,7 @@ from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.app_tasks import AppTasks
 from mesosctl.runtime.marathon.api.context import (
     Context,
+    Endpoint,
     add_deployment_headers,
     make_deployment_response,
     make_json_response,
@@ -49,9 +50,9 @@ PATH = "/v2/apps"
 _ALL = "*"
 
 
-class Apps:
+class Apps(Endpoint):
     def __init__(self, context: Context) -> None:
-        self._context = context
+        super().__init__(context)
         self._tasks = AppTasks(context)
 
     def routes(self) -> list[web.RouteDef]:

@@ -8,7 +8,7 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.runtime.http.audit import amend_audit_entry
-from mesosctl.runtime.marathon.api.context import Context, read_json_body
+from mesosctl.runtime.marathon.api.context import Endpoint, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.runtime.marathon.core.marathon import Marathon
@@ -19,10 +19,7 @@ from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCod
 _SUBJECTS = {BalancerKind.INGRESS: "the ingress", BalancerKind.NAMES: "its VIP"}
 
 
-class ConfirmationRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class ConfirmationRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [
             web.post("/v2/ingress/confirmations", self.confirm_ingress),

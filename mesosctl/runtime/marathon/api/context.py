@@ -108,6 +108,16 @@ class Context:
         return self.writer.archive
 
 
+class Endpoint:
+    """The base of the classes that hold the handlers of one endpoint, such as `/v2/apps`."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def routes(self) -> list[web.RouteDef]:
+        raise NotImplementedError
+
+
 async def read_json_body(request: web.Request) -> Any:
     """Return the decoded JSON in the request's body. Raise ApiError if the body is not valid JSON."""
 

@@ -14,7 +14,7 @@ from aiohttp import web
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Context, make_deployment_response, make_shared_response
+from mesosctl.runtime.marathon.api.context import Endpoint, make_deployment_response, make_shared_response
 from mesosctl.runtime.marathon.api.views import render_readiness_result
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Progress, Step
@@ -22,10 +22,7 @@ from mesosctl.runtime.marathon.core.structs import Progress, Step
 Json = dict[str, Any]
 
 
-class DeploymentRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class DeploymentRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [
             web.get("/v2/deployments", self.list),

@@ -13,17 +13,14 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_query_flag
 from mesosctl.runtime.marathon.core.standstills import find_blocked_jobs, find_held_apps
 from mesosctl.shared.marathon_model import ValidationError, Violation, make_absolute
 from mesosctl.shared.marathon_model.answers.diagnosis import PROBLEM_STATUSES, AppStatus, DiagnosesAnswer
 from mesosctl.shared.marathon_model.answers.troubles import TroublesAnswer
 
 
-class Diagnoses:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class Diagnoses(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/diagnoses", self.list)]
 

@@ -12,7 +12,7 @@ import contextlib
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.marathon.api.compatibility import adapt_json_for_client
-from mesosctl.runtime.marathon.api.context import Context
+from mesosctl.runtime.marathon.api.context import Context, Endpoint
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.redaction import redact_json
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
@@ -22,9 +22,9 @@ HEARTBEAT_SECONDS = 15.0
 MEDIA_TYPE = "text/event-stream"
 
 
-class Events:
+class Events(Endpoint):
     def __init__(self, context: Context) -> None:
-        self._context = context
+        super().__init__(context)
         self._bus = context.bus
 
     def routes(self) -> list[web.RouteDef]:

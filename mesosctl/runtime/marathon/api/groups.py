@@ -14,7 +14,7 @@ from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
-    Context,
+    Endpoint,
     make_deployment_response,
     make_json_response,
     make_shared_response,
@@ -46,10 +46,7 @@ _INITIAL_VERSION = format_version(0)
 """The version of the root group before the first change."""
 
 
-class Groups:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class Groups(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         group_handlers = {"GET": self.show, "POST": self.create, "PUT": self.replace, "DELETE": self.delete}
         # Each pattern matches the rest of the path, and the captured parts become the handler's arguments. An empty id

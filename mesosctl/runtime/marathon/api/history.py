@@ -13,7 +13,12 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag, read_query_number
+from mesosctl.runtime.marathon.api.context import (
+    Endpoint,
+    make_json_response,
+    read_query_flag,
+    read_query_number,
+)
 from mesosctl.runtime.marathon.api.errors import make_unknown_app_error
 from mesosctl.runtime.marathon.core.history import SERVERS
 from mesosctl.runtime.marathon.core.structs import HistoryEvent
@@ -23,10 +28,7 @@ _DEFAULT_LIMIT = 200
 _MAX_LIMIT = 1000
 
 
-class HistoryRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class HistoryRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/history", self.list)]
 

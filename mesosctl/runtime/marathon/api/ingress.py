@@ -20,7 +20,7 @@ from aiohttp import web
 
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.marathon.api.balancers import read_polling_host, require_own_host
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.shared.marathon_model import Group, Pod, ValidationError, Violation, make_absolute
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_key
@@ -44,10 +44,7 @@ _EVENTS = frozenset(
 """The events after which the routes may have changed."""
 
 
-class IngressRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class IngressRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/ingress", self.list), web.post("/v2/ingress/reports", self.report)]
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.marathon.api.context import (
-    Context,
+    Endpoint,
     get_caller_name,
     make_json_response,
     read_json_body,
@@ -32,7 +32,7 @@ _JOB_PATH = "/v1/jobs/{job}"
 _SCHEDULED_JOBS_PATH = "/v0/scheduled-jobs"
 
 
-class Jobs:
+class Jobs(Endpoint):
     """The handlers for jobs, schedules and runs.
 
     `JobAdmission` checks a change, and the `JobRunner` holds the jobs and starts their runs.
@@ -40,9 +40,6 @@ class Jobs:
     A handler must read the request's body first, and look up the job afterwards. Reading the body needs an `await`,
     during which another request could change the job.
     """
-
-    def __init__(self, context: Context) -> None:
-        self._context = context
 
     def routes(self) -> list[web.RouteDef]:
         return [

@@ -13,7 +13,7 @@ from typing import Annotated, Literal
 import msgspec
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_json_body
 from mesosctl.shared.marathon_model import ValidationError, Violation
 from mesosctl.shared.marathon_model.json_reader import read
 
@@ -41,10 +41,7 @@ class LevelChange(msgspec.Struct, frozen=True, omit_defaults=True):
     """If set, the previous level is restored after this many seconds."""
 
 
-class Logging:
-    def __init__(self, context: Context) -> None:
-        pass
-
+class Logging(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get(PATH, self.show), web.post(PATH, self.change)]
 

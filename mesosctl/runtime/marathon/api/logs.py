@@ -17,7 +17,13 @@ from typing import Any, NamedTuple
 import msgspec
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag, read_query_number
+from mesosctl.runtime.marathon.api.context import (
+    Context,
+    Endpoint,
+    make_json_response,
+    read_query_flag,
+    read_query_number,
+)
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.job_views import list_log_sources
 from mesosctl.runtime.marathon.api.jobs import require_job
@@ -39,9 +45,9 @@ _ESTIMATED_LINE_BYTES = 512
 """The estimated length of a line, which determines the size of the first read for a tail."""
 
 
-class Logs:
+class Logs(Endpoint):
     def __init__(self, context: Context) -> None:
-        self._context = context
+        super().__init__(context)
         self._get_connection_pool = cache(open_connection_pool)
 
     def routes(self) -> list[web.RouteDef]:

@@ -21,7 +21,7 @@ from aiohttp import web
 
 from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.marathon.api.balancers import read_polling_host
-from mesosctl.runtime.marathon.api.context import Context, make_json_response
+from mesosctl.runtime.marathon.api.context import Context, Endpoint, make_json_response
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Instance
@@ -144,11 +144,11 @@ class NameTable:
         return self._encoded_responses[serial]
 
 
-class NameRoutes:
+class NameRoutes(Endpoint):
     """Serves `/v2/names`, and keeps the `NameTable` up to date for as long as hosts poll it."""
 
     def __init__(self, context: Context) -> None:
-        self._context = context
+        super().__init__(context)
         self._table = NameTable()
         self._changed = asyncio.Event()
         self._watching: asyncio.Task[None] | None = None

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.marathon.api.balancers import warn_of_stale_balancers
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag
+from mesosctl.runtime.marathon.api.context import Context, Endpoint, make_json_response, read_query_flag
 from mesosctl.runtime.marathon.api.disconnected_agents import find_disconnected_agents
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.image_warnings import list_image_warnings
@@ -43,9 +43,9 @@ from mesosctl.shared.marathon_model.ingress import pod_problems
 from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
 
 
-class OverviewRoutes:
+class OverviewRoutes(Endpoint):
     def __init__(self, context: Context) -> None:
-        self._context = context
+        super().__init__(context)
         self._names = NameRoutes(context)
 
     def routes(self) -> list[web.RouteDef]:

@@ -15,7 +15,7 @@ from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
-    Context,
+    Endpoint,
     add_deployment_headers,
     make_json_response,
     make_response_in_pieces,
@@ -42,10 +42,7 @@ from mesosctl.shared.marathon_model.edits import Edit, Presence, read_id
 Json = dict[str, Any]
 
 
-class Pods:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class Pods(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return make_routes_below(
             PATH,

@@ -14,7 +14,7 @@ from aiohttp import web
 
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import LazyList
-from mesosctl.runtime.marathon.api.context import Context, make_shared_response
+from mesosctl.runtime.marathon.api.context import Endpoint, make_shared_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.runtime.marathon.core.structs import Condition, QueueItem, UnusedOffer
@@ -25,10 +25,7 @@ from mesosctl.shared.marathon_model import Pod, RunSpec, app_json, format_versio
 Json = dict[str, Any]
 
 
-class Queue:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class Queue(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/queue", self.list), web.delete("/v2/queue/{path:.+}", self.reset)]
 

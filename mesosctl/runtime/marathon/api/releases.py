@@ -12,7 +12,7 @@ from aiohttp import web
 
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.apps import publish_written_apps
-from mesosctl.runtime.marathon.api.context import Context, make_deployment_response, make_json_response
+from mesosctl.runtime.marathon.api.context import Endpoint, make_deployment_response, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.verdict import read_change
 from mesosctl.shared.marathon_model import Pod, ValidationError, Violation
@@ -22,10 +22,7 @@ from mesosctl.shared.marathon_model.edits import split_into_requests
 from mesosctl.shared.marathon_model.group import find_spec
 
 
-class ReleaseRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class ReleaseRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.post(PATH, self.create), web.get(PATH + "/{id}", self.show)]
 

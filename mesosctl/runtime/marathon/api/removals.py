@@ -14,7 +14,12 @@ from aiohttp import web
 
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.authentication import get_client_address
-from mesosctl.runtime.marathon.api.context import Context, get_caller_name, make_deployment_response, read_json_body
+from mesosctl.runtime.marathon.api.context import (
+    Endpoint,
+    get_caller_name,
+    make_deployment_response,
+    read_json_body,
+)
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.shared.marathon_model import Pod, ValidationError, Violation, find_group, make_absolute
@@ -30,10 +35,7 @@ class _Removals(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     groups: tuple[str, ...] = ()
 
 
-class RemovalRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class RemovalRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.post("/v2/removals", self.remove)]
 

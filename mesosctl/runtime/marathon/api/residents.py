@@ -14,7 +14,7 @@ from typing import Annotated, TypeVar
 import msgspec
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.core.structs import Hold, Instance
 from mesosctl.shared.marathon_model import make_absolute
@@ -71,15 +71,12 @@ class _StartOverCall(_Call, frozen=True):
     reason: _Name
 
 
-class ResidentRoutes:
+class ResidentRoutes(Endpoint):
     """The handlers that list resident instances and change them.
 
     A handler responds once its change is stored. The response describes the instance, or has status 204 if the change
     has removed the instance.
     """
-
-    def __init__(self, context: Context) -> None:
-        self._context = context
 
     def routes(self) -> list[web.RouteDef]:
         return [

@@ -15,7 +15,12 @@ from aiohttp import web
 
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.http.request_bodies import read_body
-from mesosctl.runtime.marathon.api.context import Context, get_caller_name, make_json_response, read_query_flag
+from mesosctl.runtime.marathon.api.context import (
+    Endpoint,
+    get_caller_name,
+    make_json_response,
+    read_query_flag,
+)
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import Handlers, make_routes_below
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login, require_own_secret
@@ -59,10 +64,7 @@ class _SecretUses:
     """
 
 
-class SecretRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class SecretRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         patterns: list[tuple[str, Handlers]] = [
             ("/", {"GET": self.index}),

@@ -9,15 +9,12 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
 
 
-class SetAsideRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class SetAsideRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/set-aside", self.list), web.delete("/v2/set-aside", self.delete)]
 

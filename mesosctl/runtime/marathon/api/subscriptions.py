@@ -8,17 +8,14 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, make_json_response
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 
 PATH = "/v2/eventSubscriptions"
 HTTP_CALLBACK = "http_callback"
 
 
-class Subscriptions:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class Subscriptions(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get(PATH, self.list), web.post(PATH, self.add), web.delete(PATH, self.remove)]
 

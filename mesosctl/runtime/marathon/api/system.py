@@ -20,7 +20,7 @@ from aiohttp import hdrs, web
 
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.marathon.api import alert_metrics
-from mesosctl.runtime.marathon.api.context import Context, make_json_response
+from mesosctl.runtime.marathon.api.context import Context, Endpoint, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_views import add_metrics
 from mesosctl.runtime.marathon.api.statistics import count_tasks
@@ -46,9 +46,9 @@ _TROUBLE_METRIC = "service.mesosphere.marathon.trouble"
 _TRAFFIC_PREFIX = "service.mesosphere.marathon.api.HTTPMetricsFilter"
 
 
-class System:
+class System(Endpoint):
     def __init__(self, context: Context) -> None:
-        self._context = context
+        super().__init__(context)
         self._started = time.monotonic()
 
     def routes(self) -> list[web.RouteDef]:

@@ -15,7 +15,7 @@ from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
-    Context,
+    Endpoint,
     make_deployment_response,
     make_json_response,
     make_shared_response,
@@ -41,10 +41,7 @@ _STATUSES = {
 """Maps each value of `?status=` to the conditions that it selects. A "condition" is the state of an instance."""
 
 
-class Tasks:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class Tasks(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/tasks", self.list), web.post("/v2/tasks/delete", self.kill)]
 

@@ -16,7 +16,7 @@ from aiohttp import hdrs, web
 
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.forecast import forecast_lack_of_room
 from mesosctl.runtime.marathon.api.image_warnings import warn_of_cached_image
@@ -36,10 +36,7 @@ MAX_REQUESTS = 5000
 """The limit on the groups, pods and jobs in one change. Each costs as much as a real API request."""
 
 
-class VerdictRoutes:
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
+class VerdictRoutes(Endpoint):
     def routes(self) -> list[web.RouteDef]:
         return [web.post(PATH, self.dry_run)]
 
