@@ -9,7 +9,6 @@ In a GET request, an id that ends with `/*` means all apps of that group and of 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import Any
 
 from aiohttp import web
 
@@ -26,6 +25,7 @@ from mesosctl.runtime.marathon.api.context import (
     make_shared_response,
     read_definition,
     read_query_flag,
+    require_object,
     run_in_thread_if_large,
 )
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error, make_unknown_group_error
@@ -127,13 +127,16 @@ class Apps(Endpoint):
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
         """Respond with the app's definition as it was in one version."""
-        return make_json_response(request, app_json(self._get_app_version(id, version)))
+        app = self._context.archive.app_at(id, version)
+        if app is None:
+            raise ApiError(404, f"App '{id}' does not exist in version '{version}'")
+        return make_json_response(request, app_json(app))
 
     # Changing.
 
     async def create(self, request: web.Request) -> web.Response:
         """Create an app, and respond with it. The headers give its location and the id of its deployment."""
-        definition = _require_object(await read_definition(request, "app"))
+        definition = require_object(await read_definition(request, "app"))
         id = read_id(definition)
         deployment = await self._deploy(request, Edit("app", id, definition, Presence.NEW))
 
@@ -171,7 +174,7 @@ class Apps(Endpoint):
         `presence` says whether the app must already exist. With `is_partial`, a field that the body leaves out keeps
         its current value.
         """
-        definition = _require_object(await read_definition(request, "app")) | {"id": id}
+        definition = require_object(await read_definition(request, "app")) | {"id": id}
         is_new = id not in self._context.marathon.apps
         deployment = await self._deploy(request, Edit("app", read_id(definition), definition, presence, is_partial))
         if is_new:
@@ -184,7 +187,7 @@ class Apps(Endpoint):
         if not isinstance(definitions, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
 
-        definitions = [_require_object(definition, f"/({index})") for index, definition in enumerate(definitions)]
+        definitions = [require_object(definition, f"/({index})") for index, definition in enumerate(definitions)]
         for index, definition in enumerate(definitions):
             if not read_id(definition):
                 raise InvalidJson(Violation(f"/({index})/id", "error.path.missing"))
@@ -207,19 +210,6 @@ class Apps(Endpoint):
         if app is None:
             raise make_unknown_app_error(id)
         return app
-
-    def _get_app_version(self, id: str, version: object) -> App:
-        app = self._context.archive.app_at(id, version) if isinstance(version, str) else None
-        if app is None:
-            raise ApiError(404, f"App '{id}' does not exist in version '{version}'")
-        return app
-
-
-def _require_object(raw: Any, path: str = "/") -> dict[str, Any]:
-    """Return `raw` if it is a JSON object. Otherwise raise InvalidJson for the place `path` in the body."""
-    if not isinstance(raw, dict):
-        raise InvalidJson(Violation(path, "error.expected.jsobject"))
-    return raw
 
 
 async def publish_written_apps(context: Context, request: web.Request, written: Iterable[RunSpec]) -> None:

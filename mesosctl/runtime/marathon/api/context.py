@@ -38,10 +38,12 @@ from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.shared.marathon_model import (
+    InvalidJson,
     Setup,
     ValidationError,
     Violation,
     find_unknown_fields,
+    make_absolute,
 )
 from mesosctl.shared.marathon_model.answers.release import MAX_STABLE_SECONDS, PATIENCE, StartupCheck
 from mesosctl.shared.marathon_model.field_table import Kind
@@ -131,6 +133,21 @@ async def read_json_body(request: web.Request) -> Any:
         raise ApiError(400, "Invalid JSON", details=str(error)) from None
 
 
+async def read_struct(request: web.Request, struct_type: type[T]) -> T:
+    """Return the request's JSON body as a struct of this type. Raise a 400 error if it does not fit."""
+    try:
+        return msgspec.convert(await read_json_body(request), struct_type)
+    except msgspec.ValidationError as error:
+        raise ApiError(400, "Invalid JSON", details=str(error)) from None
+
+
+def require_object(raw: Any, path: str = "/") -> dict[str, Any]:
+    """Return `raw` if it is a JSON object. Otherwise raise InvalidJson for the place `path` in the body."""
+    if not isinstance(raw, dict):
+        raise InvalidJson(Violation(path, "error.expected.jsobject"))
+    return raw
+
+
 async def read_definition(request: web.Request, kind: Kind) -> Any:
     """Return the decoded JSON of the definition, or the list of definitions, in the request's body.
 
@@ -156,6 +173,13 @@ def get_caller_name(request: web.Request) -> str | None:
     """Return the name of the authenticated user, or None. An app's history records this name with each change."""
     login = login_of(request)
     return login.name if login else None
+
+
+def read_query_id(request: web.Request) -> str:
+    """Return the absolute id in `?id=`. Raise ValidationError if there is none."""
+    if not request.query.get("id"):
+        raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
+    return make_absolute(request.query["id"])
 
 
 def read_query_flag(request: web.Request, name: str, default: bool = False) -> bool:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import aiohttp
 import msgspec
-from aiohttp import hdrs
 
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.core.marathon import Marathon
@@ -45,7 +44,8 @@ async def find_disconnected_agents(
     The list is empty if the master does not respond.
     """
     try:
-        listed = await _fetch_agents(master, authorization)
+        body = await master.fetch(master.url.with_path("/slaves"), authorization, _TIMEOUT)
+        listed = msgspec.json.decode(body, type=_AgentList).slaves
     except aiohttp.ClientResponseError as error:
         return None if error.status in (401, 403) else []
     except (aiohttp.ClientError, OSError, msgspec.MsgspecError):
@@ -68,12 +68,3 @@ async def find_disconnected_agents(
             if run.task and (agent := agents.get(run.task.agent_id)):
                 agent.runs.append(run.id)
     return [agent for agent in agents.values() if agent.instances or agent.runs]
-
-
-async def _fetch_agents(master: LeadingMaster, authorization: str | None) -> list[_ListedAgent]:
-    headers = {hdrs.AUTHORIZATION: authorization} if authorization else {}
-    async with (
-        aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, raise_for_status=True) as session,
-        master.request(session, "GET", master.url.with_path("/slaves")) as answer,
-    ):
-        return msgspec.json.decode(await answer.read(), type=_AgentList).slaves

@@ -20,6 +20,7 @@ from mesosctl.runtime.marathon.api.context import (
     make_shared_response,
     read_definition,
     read_query_flag,
+    require_object,
 )
 from mesosctl.runtime.marathon.api.deployments import render_steps
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_group_error
@@ -92,14 +93,14 @@ class Groups(Endpoint):
         return await self._respond_with_group(request, lambda: self._get_group_version(id or ROOT, version))
 
     async def create(self, request: web.Request, id: str) -> web.Response:
-        raw = await self._read_group_definition(request)
+        raw = require_object(await read_definition(request, "group"))
         edit = Edit("group", self._resolve_group_id(raw, id), raw, Presence.NEW)
         deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
         return make_deployment_response(request, deployment, status=201, location=f"{PATH}{edit.id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         """Create or update a group. With `?dryRun=true`, only respond with the steps that its deployment would have."""
-        raw = await self._read_group_definition(request)
+        raw = require_object(await read_definition(request, "group"))
         admission = TreeAdmission(self._context, request)
         edit = Edit("group", self._resolve_group_id(raw, id), raw)
         if read_query_flag(request, "dryRun"):
@@ -136,12 +137,6 @@ class Groups(Endpoint):
         if group is None:
             raise ApiError(404, f"Group '{id}' does not exist in version '{version}'")
         return group
-
-    async def _read_group_definition(self, request: web.Request) -> dict[str, Any]:
-        raw = await read_definition(request, "group")
-        if not isinstance(raw, dict):
-            raise InvalidJson(Violation("/", "error.expected.jsobject"))
-        return raw
 
     def _get_group(self, id: str) -> Group:
         group = find_group(self._context.marathon.root, id)

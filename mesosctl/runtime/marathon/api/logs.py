@@ -22,6 +22,7 @@ from mesosctl.runtime.marathon.api.context import (
     Endpoint,
     make_json_response,
     read_query_flag,
+    read_query_id,
     read_query_number,
 )
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
@@ -32,7 +33,7 @@ from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.shared.log_pages import STREAMS, LogPage, Period
-from mesosctl.shared.marathon_model import ValidationError, Violation, make_absolute
+from mesosctl.shared.marathon_model import ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, strip_executor_lines
 
 _FILE_NAME = re.compile(r"std(out|err)(\.[0-9]{1,4})?")
@@ -54,7 +55,7 @@ class Logs(Endpoint):
         return [web.get("/v2/logs", self.read), web.get("/v2/logs/sources", self.sources)]
 
     async def sources(self, request: web.Request) -> web.Response:
-        marathon, app_id = self._context.marathon, _read_id_parameter(request)
+        marathon, app_id = self._context.marathon, read_query_id(request)
         sources = [_render_source(source, ended) for source, ended in _list_sources(marathon, app_id).items()]
         complete_since = marathon.history.find_last_forgotten_end(app_id)
         return make_json_response(request, {"sources": sources, "completeSince": complete_since})
@@ -161,13 +162,6 @@ def _read_page_query(request: web.Request) -> dict[str, str]:
     return {name: str(read_query_number(request, name, default=0)) for name in names}
 
 
-def _read_id_parameter(request: web.Request) -> str:
-    """Return the absolute id of the app, pod or job in `?id=`."""
-    if not request.query.get("id"):
-        raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
-    return make_absolute(request.query["id"])
-
-
 def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
     """Return the tasks of an app, pod or job whose logs can be read, each mapped to whether it has ended.
 
@@ -202,7 +196,7 @@ def _select_source(marathon: Marathon, request: web.Request) -> tuple[TaskPlace,
 
     `?instance=` may also be the id of a task. Raise a 404 error if nothing matches.
     """
-    app_id = _read_id_parameter(request)
+    app_id = read_query_id(request)
     instance = request.query.get("instance")
     container = request.query.get("container")
     for source, ended in _list_sources(marathon, app_id).items():

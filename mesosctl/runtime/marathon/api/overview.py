@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.marathon.api.balancers import warn_of_stale_balancers
-from mesosctl.runtime.marathon.api.context import Context, Endpoint, make_json_response, read_query_flag
+from mesosctl.runtime.marathon.api.context import Context, Endpoint, make_json_response, read_query_flag, read_query_id
 from mesosctl.runtime.marathon.api.disconnected_agents import find_disconnected_agents
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.image_warnings import list_image_warnings
@@ -31,9 +31,6 @@ from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes
 from mesosctl.shared.marathon_model import (
     Pod,
     RunSpec,
-    ValidationError,
-    Violation,
-    make_absolute,
     parse_version,
     secret_sources,
 )
@@ -134,9 +131,7 @@ class OverviewRoutes(Endpoint):
 
 def _get_requested_spec(context: Context, request: web.Request) -> RunSpec:
     """Return the app or pod of `?id=`. Raise ValidationError if the id is missing, and ApiError if it is unknown."""
-    if not request.query.get("id"):
-        raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
-    id = make_absolute(request.query["id"])
+    id = read_query_id(request)
     if id not in context.marathon.specs:
         raise make_unknown_app_error(id)
     return context.marathon.specs[id]

@@ -153,7 +153,7 @@ class Pods(Endpoint):
     def _get_pod(self, id: str) -> Pod:
         pod = find_pod(self._context.marathon.root, id)
         if pod is None:
-            raise _make_unknown_pod_error(id)
+            raise ApiError(404, f"Pod '{id}' does not exist")
         return pod
 
     def _get_instance(self, id: str, instance_id: str) -> Instance:
@@ -168,7 +168,3 @@ class Pods(Endpoint):
 
     def _render_status(self, pod: Pod) -> Json:
         return render_pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))
-
-
-def _make_unknown_pod_error(id: str) -> ApiError:
-    return ApiError(404, f"Pod '{id}' does not exist")

@@ -133,8 +133,6 @@ class Proxy:
                 # The leader was replaced while the request was under way. Only a read is repeated, because the old
                 # leader may already have carried out a write.
                 except TimeoutError:
-                    # The leader was replaced. Only reads are repeated, because the old leader may have carried out a
-                    # write.
                     if request.method not in ("GET", "HEAD"):
                         raise ApiError(504, "Connection to leader timed out.") from None
 

@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.api.context import (
     Endpoint,
     get_caller_name,
     make_deployment_response,
-    read_json_body,
+    read_struct,
 )
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import require_own
@@ -73,10 +73,7 @@ class RemovalRoutes(Endpoint):
 
 async def _read_targets(request: web.Request) -> list[tuple[str, str]]:
     """Return the kind and the id of everything that the request's body lists, without duplicates."""
-    try:
-        removals = msgspec.convert(await read_json_body(request), _Removals)
-    except msgspec.ValidationError as error:
-        raise ApiError(400, "Invalid JSON", details=str(error)) from None
+    removals = await read_struct(request, _Removals)
 
     ids_by_kind = {"app": removals.apps, "pod": removals.pods, "group": removals.groups}
     targets = list(dict.fromkeys((kind, id) for kind, ids in ids_by_kind.items() for id in ids))

@@ -9,18 +9,17 @@ data may have changed, and the request is refused.
 
 from __future__ import annotations
 
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_json_body
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_struct
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.core.structs import Hold, Instance
 from mesosctl.shared.marathon_model import make_absolute
 from mesosctl.shared.marathon_model.answers.residents import LOST_PATH, PATH, LostVolumeList, ResidentList
 
-Call = TypeVar("Call")
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
 _OptionalName = Annotated[str, msgspec.Meta(max_length=255)]
 _Seconds = Annotated[float, msgspec.Meta(ge=1, le=86400)]
@@ -111,7 +110,7 @@ class ResidentRoutes(Endpoint):
 
     async def add(self, request: web.Request) -> web.Response:
         """Add an instance to an app, and hold it at once. The instance gets its volumes, but starts no task."""
-        call, marathon = await _read_body(request, _AddCall), self._context.marathon
+        call, marathon = await read_struct(request, _AddCall), self._context.marathon
         app = marathon.specs.get(make_absolute(call.app))
         if app is None:
             raise make_unknown_app_error(call.app)
@@ -124,7 +123,7 @@ class ResidentRoutes(Endpoint):
 
     async def hold(self, request: web.Request) -> web.Response:
         """Stop the instance and keep it stopped, for `seconds` if given. Repeating the request renews the hold."""
-        call, instance = await _read_body(request, _HoldCall), self._get_instance(request)
+        call, instance = await read_struct(request, _HoldCall), self._get_instance(request)
         source = request.query.get("source", "")[:255]
         self._context.marathon.residents.hold(
             instance, Hold(call.reason, call.seconds, source=source), call.incarnation
@@ -133,7 +132,7 @@ class ResidentRoutes(Endpoint):
 
     async def release(self, request: web.Request) -> web.Response:
         """End the instance's hold. If the request gives a `reason`, only a hold with that reason is ended."""
-        call, instance = await _read_body(request, _ReleaseCall), self._get_instance(request)
+        call, instance = await read_struct(request, _ReleaseCall), self._get_instance(request)
         self._context.marathon.residents.release(instance, call.reason)
         return await self._respond_when_stored(request, instance.id)
 
@@ -143,19 +142,19 @@ class ResidentRoutes(Endpoint):
         Some programs store their data under their host name. They find restored data only if they get their old name
         back.
         """
-        call, instance = await _read_body(request, _RenameCall), self._get_instance(request)
+        call, instance = await read_struct(request, _RenameCall), self._get_instance(request)
         self._context.marathon.residents.set_hostname(instance, call.hostname)
         return await self._respond_when_stored(request, instance.id)
 
     async def move(self, request: web.Request) -> web.Response:
         """Begin a move, by reserving space for the instance's volumes on another agent."""
-        call, instance = await _read_body(request, _MoveCall), self._get_instance(request)
+        call, instance = await read_struct(request, _MoveCall), self._get_instance(request)
         self._context.marathon.residents.move(instance, call.host)
         return await self._respond_when_stored(request, instance.id)
 
     async def switch(self, request: web.Request) -> web.Response:
         """Make the instance use the copy of its volumes on the new agent, and end its hold."""
-        call, instance = await _read_body(request, _SwitchCall), self._get_instance(request)
+        call, instance = await read_struct(request, _SwitchCall), self._get_instance(request)
         self._context.marathon.residents.switch(instance, call.incarnation, call.agent_id)
         return await self._respond_when_stored(request, instance.id)
 
@@ -173,7 +172,7 @@ class ResidentRoutes(Endpoint):
 
     async def give_up(self, request: web.Request) -> web.Response:
         """Abandon the instance's volumes on a host that is permanently lost."""
-        call, instance = await _read_body(request, _GiveUpCall), self._get_instance(request)
+        call, instance = await read_struct(request, _GiveUpCall), self._get_instance(request)
         self._context.marathon.residents.give_up(instance, call.host, holds=call.hold)
         return await self._respond_when_stored(request, instance.id)
 
@@ -182,7 +181,7 @@ class ResidentRoutes(Endpoint):
 
         The instance gets new volumes and is held, so that a client can fill the volumes from a backup.
         """
-        call, instance = await _read_body(request, _StartOverCall), self._get_instance(request)
+        call, instance = await read_struct(request, _StartOverCall), self._get_instance(request)
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
         return await self._respond_when_stored(request, instance.id)
 
@@ -207,11 +206,3 @@ class ResidentRoutes(Endpoint):
         view = marathon.residents.describe(instance) if instance else None
         await self._context.writer.flush()
         return make_json_response(request, view) if view else web.Response(status=204)
-
-
-async def _read_body(request: web.Request, call_type: type[Call]) -> Call:
-    """Return the request's JSON body as a struct of the type `call_type`. Raise a 400 error if it does not fit."""
-    try:
-        return msgspec.convert(await read_json_body(request), call_type)
-    except msgspec.ValidationError as error:
-        raise ApiError(400, "Invalid JSON", details=str(error)) from None

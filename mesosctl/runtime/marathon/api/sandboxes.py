@@ -48,6 +48,15 @@ class LeadingMaster(NamedTuple):
         ssl = self.tls.context if self.tls else True  # True means aiohttp's default.
         return session.request(method, url, allow_redirects=False, ssl=ssl, **options)
 
+    async def fetch(self, url: URL, authorization: str | None, timeout: aiohttp.ClientTimeout) -> bytes:
+        """GET a URL of the master with a user's credentials, and return the body. An error status raises too."""
+        headers = {hdrs.AUTHORIZATION: authorization} if authorization else {}
+        async with (
+            aiohttp.ClientSession(timeout=timeout, headers=headers, raise_for_status=True) as session,
+            self.request(session, "GET", url) as answer,
+        ):
+            return await answer.read()
+
 
 class _Size(msgspec.Struct):
     """The response to `/files/read?offset=-1`. Mesos returns the file's size in the field `offset`.

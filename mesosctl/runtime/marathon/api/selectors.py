@@ -38,15 +38,13 @@ def parse_selector(text: str) -> Selector:
 
 def _make_condition(match: re.Match[str]) -> Selector:
     """Return the test for one condition that `_CONDITION` has matched."""
-    name = _unescape(match["name"])
-    if match["same"]:
-        value, must_match = _unescape(match["value"]), match["same"] == "=="
-        return lambda labels: name in labels and (labels[name] == value) is must_match
-    if match["set"]:
-        values = {_unescape(word.strip()) for word in match["values"].split(",")}
-        must_match = match["set"] == "in"
-        return lambda labels: name in labels and (labels[name] in values) is must_match
-    return lambda labels: name in labels
+    name, operator = _unescape(match["name"]), match["same"] or match["set"]
+    if not operator:
+        return lambda labels: name in labels
+
+    words = [match["value"]] if match["same"] else [word.strip() for word in match["values"].split(",")]
+    values, must_match = set(map(_unescape, words)), operator in ("==", "in")
+    return lambda labels: name in labels and (labels[name] in values) is must_match
 
 
 def _unescape(text: str) -> str:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import aiohttp
 import msgspec
-from aiohttp import hdrs
 
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster, list_possible_executor_ids
 from mesosctl.runtime.marathon.core.structs import TaskPlace
@@ -28,13 +27,8 @@ async def fetch_task_listeners(
     executor_ids = [("executor_id", id) for id in list_possible_executor_ids(place)]
     url = master.url.with_path("/page/agents") / place.agent_id / "monitor/listeners"
     url = url.with_query([("framework_id", framework_id), *executor_ids])
-    headers = {hdrs.AUTHORIZATION: authorization} if authorization else {}
 
     try:
-        async with (
-            aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, raise_for_status=True) as session,
-            master.request(session, "GET", url) as answer,
-        ):
-            return msgspec.json.decode(await answer.read(), type=ListenerList)
+        return msgspec.json.decode(await master.fetch(url, authorization, _TIMEOUT), type=ListenerList)
     except (aiohttp.ClientError, OSError, msgspec.MsgspecError):
         return ListenerList()

@@ -11,12 +11,11 @@ from __future__ import annotations
 
 import asyncio
 
-import msgspec
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_json_body
+from mesosctl.runtime.marathon.api.context import Endpoint, make_json_response, read_struct
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.forecast import forecast_lack_of_room
 from mesosctl.runtime.marathon.api.image_warnings import warn_of_cached_image
@@ -127,10 +126,7 @@ class VerdictRoutes(Endpoint):
 
 async def read_change(request: web.Request) -> Change:
     """Return the change in the request's body. Raise ApiError if it is malformed, and ValidationError if too large."""
-    try:
-        change = msgspec.convert(await read_json_body(request), Change)
-    except msgspec.ValidationError as error:
-        raise ApiError(400, "Invalid JSON", details=str(error)) from None
+    change = await read_struct(request, Change)
     if len(change.groups) + len(change.pods) + len(change.jobs) > MAX_REQUESTS:
         message = f"a change has at most {MAX_REQUESTS} groups, pods and jobs"
         raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
