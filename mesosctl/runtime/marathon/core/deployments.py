@@ -35,6 +35,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from typing import NamedTuple
@@ -248,35 +249,27 @@ def _find_specs(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
     return {id: spec for id in ids if (spec := find_spec(root, id)) is not None}
 
 
+@dataclass(eq=False, repr=False)
 class Deployments:
     """The deployments in progress: which apps they lock, and the desired state of each locked app.
 
-    The constructor takes four callbacks:
+    It has four callbacks:
 
-    - `changed(app_id)` is called when an app's desired state has changed.
-    - `stopped(app_id)` is called when an app has been removed.
-    - `finished(deployment)` is called when a deployment has succeeded.
-    - `reconcile_soon()` is called when a timer has changed desired states.
+    - `_on_desired_state_changed(app_id)` is called when an app's desired state has changed.
+    - `_on_app_removed(app_id)` is called when an app has been removed.
+    - `_on_succeeded(deployment)` is called when a deployment has succeeded.
+    - `_reconcile_soon()` is called when a timer has changed desired states.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        effects: MarathonEffects,
-        changed: Callable[[str], None],
-        stopped: Callable[[str], None],
-        finished: Callable[[Deployment], None],
-        reconcile_soon: Callable[[], None],
-    ) -> None:
-        self._reconcile_soon = reconcile_soon
-        self._clock = clock
-        self._effects = effects
-        self._on_desired_state_changed = changed
-        self._on_app_removed = stopped
-        self._on_succeeded = finished
-        self._runs: dict[str, _Run] = {}
-        self._lock_holders: dict[str, _Run] = {}
-        """The deployment that locks each app, by app id."""
+    _clock: Clock
+    _effects: MarathonEffects
+    _on_desired_state_changed: Callable[[str], None]
+    _on_app_removed: Callable[[str], None]
+    _on_succeeded: Callable[[Deployment], None]
+    _reconcile_soon: Callable[[], None]
+    _runs: dict[str, _Run] = field(default_factory=dict)
+    _lock_holders: dict[str, _Run] = field(default_factory=dict)
+    """The deployment that locks each app, by app id."""
 
     def __len__(self) -> int:
         return len(self._runs)

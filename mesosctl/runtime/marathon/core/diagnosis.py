@@ -10,6 +10,7 @@ those that should run, without the fallbacks and those that await a restore.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import msgspec
@@ -100,46 +101,35 @@ class _DeploymentWait(NamedTuple):
     health_error: str = ""
 
 
+@dataclass(eq=False, repr=False)
 class Diagnoser:
     """Computes the diagnosis of an app from the current state of Marathon's core.
 
     Two callbacks answer questions about an instance:
 
-    - `definition` returns the definition that the instance will run at its next launch.
-    - `may_serve` tells whether clients may still be sent to the instance while it is unreachable.
+    - `_definition` returns the definition that the instance will run at its next launch.
+    - `_may_serve` tells whether clients may still be sent to the instance while it is unreachable.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        instances: Instances,
-        launcher: Launcher,
-        health: HealthChecks,
-        ports: PortChecks,
-        readiness: ReadinessChecks,
-        assessor: Assessor,
-        crashes: Crashes,
-        agents: AgentWatch,
-        replaced: ReplacedTasks,
-        definition: Callable[[Instance], RunSpec],
-        may_serve: Callable[[Instance], bool],
-        lingering: Collection[str],
-    ) -> None:
-        self._clock = clock
-        self._instances = instances
-        self._launcher = launcher
-        self._health = health
-        self._ports = ports
-        self._readiness = readiness
-        self._assessor = assessor
-        self._crashes = crashes
-        self._agents = agents
-        self._replaced = replaced
-        self._definition = definition
-        self._ready = assessor.is_available
-        self._may_serve = may_serve
-        self._lingering = lingering
-        self._symptoms = Symptoms(clock, instances, health, definition, assessor, lingering)
+    _clock: Clock
+    _instances: Instances
+    _launcher: Launcher
+    _health: HealthChecks
+    _ports: PortChecks
+    _readiness: ReadinessChecks
+    _assessor: Assessor
+    _crashes: Crashes
+    _agents: AgentWatch
+    _replaced: ReplacedTasks
+    _definition: Callable[[Instance], RunSpec]
+    _may_serve: Callable[[Instance], bool]
+    _lingering: Collection[str]
+
+    def __post_init__(self) -> None:
+        self._ready = self._assessor.is_available
+        self._symptoms = Symptoms(
+            self._clock, self._instances, self._health, self._definition, self._assessor, self._lingering
+        )
 
     def diagnose(
         self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()

@@ -29,6 +29,7 @@ passed once. A readiness check never kills a task.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from functools import partial
 
 import msgspec
@@ -84,34 +85,26 @@ class _Watch:
         self.timers: dict[int, Timer] = {}
 
 
+@dataclass(eq=False, repr=False)
 class HealthChecks:
     """Tracks the health of all instances, and sends the probes of the checks that Marathon runs itself.
 
-    - `sight` tests whether Marathon can reach a host.
-    - `failed(instance, reason)` is called when an instance must be killed.
-    - `changed(app_id)` is called when the health of one of the app's instances has changed.
+    - `_reachability` tests whether Marathon can reach a host.
+    - `_failed(instance, reason)` is called when an instance must be killed.
+    - `_changed(app_id)` is called when the health of one of the app's instances has changed.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        effects: MarathonEffects,
-        instances: Instances,
-        sight: HostReachability,
-        failed: Callable[[Instance, str], None],
-        changed: Callable[[str], None],
-    ) -> None:
-        self._clock = clock
-        self._effects = effects
-        self._instances = instances
-        self._reachability = sight
-        self._failed = failed
-        self._changed = changed
-        self._watched: dict[str, _Watch] = {}
-        """The state of each task's checks, by task id."""
-        self._once_healthy: set[str] = set()
-        self._failing_since: dict[str, float] = {}
-        """When each unhealthy task began to fail, on the monotonic clock."""
+    _clock: Clock
+    _effects: MarathonEffects
+    _instances: Instances
+    _reachability: HostReachability
+    _failed: Callable[[Instance, str], None]
+    _changed: Callable[[str], None]
+    _watched: dict[str, _Watch] = field(default_factory=dict)
+    """The state of each task's checks, by task id."""
+    _once_healthy: set[str] = field(default_factory=set)
+    _failing_since: dict[str, float] = field(default_factory=dict)
+    """When each unhealthy task began to fail, on the monotonic clock."""
 
     def results(self, instance: Instance) -> tuple[HealthResult | None, ...]:
         """Return the latest result of each of the instance's checks, with None for a check that has no result yet."""

@@ -32,6 +32,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 import msgspec
 
@@ -116,47 +117,36 @@ _ENDED_IN_LAUNCH = (
 """The reasons that Mesos gives for a task that ended before its command was started."""
 
 
+@dataclass(eq=False, repr=False)
 class InstanceLifecycle:
     """Changes instances as their tasks change, and stops them on request.
 
-    `instances` is the store of instances. Its `put` also publishes an event, unless `quiet` is set. `launcher` starts
-    new tasks, `replaced` remembers removed instances whose tasks may still run, and `sight` tests whether a host is
-    reachable.
+    `_instances` is the store of instances. Its `put` also publishes an event, unless `quiet` is set. `_launcher` starts
+    new tasks, `_replaced` remembers removed instances whose tasks may still run, and `_reachability` tests whether a
+    host is reachable.
 
-    `definition` returns the newest definition of an instance's app. `reconcile_soon` makes Marathon compare the changed
-    apps with their desired state. It is called after a timer has changed an instance.
+    `_definition` returns the newest definition of an instance's app. `_reconcile_soon` makes Marathon compare the
+    changed apps with their desired state. It is called after a timer has changed an instance.
     """
 
-    def __init__(
-        self,
-        options: Options,
-        clock: Clock,
-        effects: MarathonEffects,
-        instances: Instances,
-        launcher: Launcher,
-        health: HealthChecks,
-        readiness: ReadinessChecks,
-        crashes: Crashes,
-        history: Histories,
-        replaced: ReplacedTasks,
-        sight: HostReachability,
-        departures: Departures,
-        definition: Callable[[Instance], RunSpec],
-        reconcile_soon: Callable[[], None],
-    ) -> None:
-        self._options = options
-        self._clock = clock
-        self._effects = effects
-        self._instances = instances
-        self._launcher = launcher
-        self._health = health
-        self._readiness = readiness
-        self._crashes = crashes
-        self._history = history
-        self._replaced = replaced
-        self._reachability = sight
-        self.kills = KillQueue(options, clock, effects, departures, definition)
-        self._unreachable = UnreachableTimers(clock, self._deactivate, self._expunge, reconcile_soon)
+    _options: Options
+    _clock: Clock
+    _effects: MarathonEffects
+    _instances: Instances
+    _launcher: Launcher
+    _health: HealthChecks
+    _readiness: ReadinessChecks
+    _crashes: Crashes
+    _history: Histories
+    _replaced: ReplacedTasks
+    _reachability: HostReachability
+    _departures: Departures
+    _definition: Callable[[Instance], RunSpec]
+    _reconcile_soon: Callable[[], None]
+
+    def __post_init__(self) -> None:
+        self.kills = KillQueue(self._options, self._clock, self._effects, self._departures, self._definition)
+        self._unreachable = UnreachableTimers(self._clock, self._deactivate, self._expunge, self._reconcile_soon)
 
     def resume(self, instance: Instance) -> None:
         """Take over an instance from the store as the new leader: resume its kill, or restart its health checks."""

@@ -127,37 +127,29 @@ class _JobEntry:
     """
 
 
+@dataclass(eq=False, repr=False)
 class JobRunner:
     """Keeps all jobs and their runs, and launches their tasks.
 
-    `want_offers` is called when a run begins to wait for an offer. If working on one job raises an exception, that job
+    `_want_offers` is called when a run begins to wait for an offer. If working on one job raises an exception, that job
     is "set aside": it is paused for a while (see `set_aside.py`), and the other jobs are not affected.
     """
 
-    def __init__(
-        self,
-        options: Options,
-        clock: Clock,
-        effects: MarathonEffects,
-        random: Random,
-        matcher: Matcher,
-        secrets: SecretStore,
-        want_offers: Callable[[], None],
-        downloads: Downloads,
-    ) -> None:
-        self._options = options
-        self._clock = clock
-        self._effects = effects
-        self._random = random
-        self._matcher = matcher
-        self._secrets = secrets
-        self._want_offers = want_offers
-        self._downloads = downloads
+    _options: Options
+    _clock: Clock
+    _effects: MarathonEffects
+    _random: Random
+    _matcher: Matcher
+    _secrets: SecretStore
+    _want_offers: Callable[[], None]
+    _downloads: Downloads
+
+    def __post_init__(self) -> None:
         self._entries: dict[str, _JobEntry] = {}
         self._waiting: TurnQueue[str] = TurnQueue()
         """The ids of the runs that want an offer now. The queue serves the jobs in rotation."""
         self._active_runs = 0
-        self._faults = Faults(clock)
+        self._faults = Faults(self._clock)
         self._timer: Timer | None = None
         self._connected = False
         self._framework_id = ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 
 from mesosctl.runtime.clock import Clock, Timer
@@ -22,6 +23,7 @@ _DEFAULT_GRACE_SECONDS = 3.0
 """The grace period that an executor grants a task without a kill policy."""
 
 
+@dataclass(eq=False, repr=False)
 class KillQueue:
     """Sends kills to the master, a limited number at a time, and repeats each kill until its task has ended.
 
@@ -33,22 +35,17 @@ class KillQueue:
     stages, and `on_task_ended` takes the task out of any stage:
 
         leaving    `Departures` waits for the balancers to confirm; skipped if they send the task no requests
-        waiting    the kill waits until fewer than `options.kill_chunk` kills are under way
-        sent       the kill is repeated every `options.kill_retry` seconds, because Mesos may lose it
+        waiting    the kill waits until fewer than `_options.kill_chunk` kills are under way
+        sent       the kill is repeated every `_options.kill_retry` seconds, because Mesos may lose it
     """
 
-    def __init__(
-        self,
-        options: Options,
-        clock: Clock,
-        effects: MarathonEffects,
-        departures: Departures,
-        definition: Callable[[Instance], RunSpec],
-    ) -> None:
-        self._definition = definition
-        self._options = options
-        self._clock = clock
-        self._effects = effects
+    _options: Options
+    _clock: Clock
+    _effects: MarathonEffects
+    _leaving: Departures
+    _definition: Callable[[Instance], RunSpec]
+
+    def __post_init__(self) -> None:
         self._waiting: TurnQueue[Instance] = TurnQueue()
         self._sent: dict[str, tuple[Instance, Timer]] = {}
         """The kills that were sent, each with the timer for its repetition.
@@ -57,7 +54,6 @@ class KillQueue:
         """
         self._repeated: set[str] = set()
         self._first_sent_at: dict[str, float] = {}
-        self._leaving = departures
 
     def kill(self, instance: Instance, *, is_unhealthy: bool = False) -> None:
         """Kill the instance's current tasks. Skip any task that is being killed already."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 
 from mesosctl.runtime.marathon.core.effects import (
     MarathonEffects,
@@ -16,20 +17,13 @@ from mesosctl.runtime.marathon.core.structs import (
 from mesosctl.runtime.protocol.offers import Offer
 
 
+@dataclass(eq=False, repr=False)
 class LostTasks:
-    def __init__(
-        self,
-        effects: MarathonEffects,
-        instances: Instances,
-        replaced: ReplacedTasks,
-        lifecycle: InstanceLifecycle,
-        is_connected: Callable[[], bool],
-    ) -> None:
-        self._effects = effects
-        self._instances = instances
-        self._replaced = replaced
-        self._lifecycle = lifecycle
-        self._is_connected = is_connected
+    _effects: MarathonEffects
+    _instances: Instances
+    _replaced: ReplacedTasks
+    _lifecycle: InstanceLifecycle
+    _is_connected: Callable[[], bool]
 
     def ask_master(self) -> None:
         self._ask_master_about(self._list_lost_instances())

@@ -16,7 +16,7 @@ an HTTP request. That test has a state of its own, which is OPEN after any answe
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import islice
 
 from msgspec.structs import replace
@@ -72,30 +72,23 @@ class _PortTest:
     """For how long the task had been running when the port last refused a connection."""
 
 
+@dataclass(eq=False, repr=False)
 class PortChecks:
     """Probes the ports of running tasks on demand.
 
-    VIPs exist only in a cluster that has service discovery. `passes_checks` tells whether an instance has passed its
+    VIPs exist only in a cluster that has service discovery. `_passes_checks` tells whether an instance has passed its
     health and readiness checks.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        effects: MarathonEffects,
-        instances: Instances,
-        has_service_discovery: Callable[[], bool],
-        passes_checks: Callable[[Instance], bool],
-    ) -> None:
-        self._clock = clock
-        self._effects = effects
-        self._instances = instances
-        self._has_service_discovery = has_service_discovery
-        self._passes_checks = passes_checks
-        self._tests: dict[str, dict[tuple[str, int, str], _PortTest]] = {}
-        """The probe results by app id, and then by task id, index of the port and protocol."""
-        self._warnings: dict[str, AppWarning] = {}
-        self._warning_timers: dict[str, Timer] = {}
+    _clock: Clock
+    _effects: MarathonEffects
+    _instances: Instances
+    _has_service_discovery: Callable[[], bool]
+    _passes_checks: Callable[[Instance], bool]
+    _tests: dict[str, dict[tuple[str, int, str], _PortTest]] = field(default_factory=dict)
+    """The probe results by app id, and then by task id, index of the port and protocol."""
+    _warnings: dict[str, AppWarning] = field(default_factory=dict)
+    _warning_timers: dict[str, Timer] = field(default_factory=dict)
 
     def update_app(self, app_id: str, spec: RunSpec | None) -> None:
         """Forget the app's tasks that have ended, and start probing the ports that have a VIP.

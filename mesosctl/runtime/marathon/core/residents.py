@@ -28,6 +28,7 @@ Marathon server becomes the leader. A client may safely repeat any step.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass, field
 
 import msgspec
 
@@ -68,35 +69,26 @@ class ResidentConflict(Refusal):
         super().__init__(409, f"Instance '{instance.id}' {problem}")
 
 
+@dataclass(eq=False, repr=False)
 class ResidentInstances:
     """Carries out the steps of holds and moves. A step that is not allowed raises ResidentConflict.
 
-    The callback `is_healthy` tells whether a running instance passes its health checks. The callback `passes_readiness`
-    tells whether the instance has passed its readiness checks, and starts these checks if necessary.
+    The callback `_is_healthy` tells whether a running instance passes its health checks. The callback
+    `_passes_readiness` tells whether the instance has passed its readiness checks, and starts these checks if
+    necessary.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        instances: Instances,
-        launcher: Launcher,
-        lifecycle: InstanceLifecycle,
-        history: Histories,
-        is_healthy: Callable[[Instance], bool | None],
-        reconcile_soon: Callable[[], None],
-        passes_readiness: Callable[[Instance], bool],
-    ) -> None:
-        self._clock = clock
-        self._instances = instances
-        self._launcher = launcher
-        self._lifecycle = lifecycle
-        self._history = history
-        self._is_healthy = is_healthy
-        self._reconcile_soon = reconcile_soon
-        self._passes_readiness = passes_readiness
-        self._leases: dict[str, Timer] = {}
-        self._awaiting_readiness: set[str] = set()
-        """Ids of the instances that have not passed their readiness checks since their hold ended."""
+    _clock: Clock
+    _instances: Instances
+    _launcher: Launcher
+    _lifecycle: InstanceLifecycle
+    _history: Histories
+    _is_healthy: Callable[[Instance], bool | None]
+    _reconcile_soon: Callable[[], None]
+    _passes_readiness: Callable[[Instance], bool]
+    _leases: dict[str, Timer] = field(default_factory=dict)
+    _awaiting_readiness: set[str] = field(default_factory=set)
+    """Ids of the instances that have not passed their readiness checks since their hold ended."""
 
     def resume_hold(self, instance: Instance) -> None:
         """Continue the hold of an instance that a new leader has loaded from the store.

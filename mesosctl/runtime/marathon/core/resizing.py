@@ -21,7 +21,7 @@ The *idle* resources of a reservation are the resources that no task uses. Only 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from random import Random
 
@@ -88,37 +88,28 @@ class _Resize:
     attempts: int = 0
 
 
+@dataclass(eq=False, repr=False)
 class Resizer:
     """Tracks which reservations do not fit their definition, and produces the operations that resize them.
 
-    `definition` returns the definition that an instance should run next. `faults` catches exceptions, so that an error
-    with one app does not affect the others. `want_offers` asks the master for new offers.
+    `_definition` returns the definition that an instance should run next. `_faults` catches exceptions, so that an
+    error with one app does not affect the others. `_want_offers` asks the master for new offers.
     """
 
-    def __init__(
-        self,
-        options: Options,
-        clock: Clock,
-        instances: Instances,
-        definition: Callable[[Instance], RunSpec],
-        random: Random,
-        faults: Faults,
-        want_offers: Callable[[], None],
-    ) -> None:
-        self._options = options
-        self._clock = clock
-        self._instances = instances
-        self._definition = definition
-        self._random = random
-        self._faults = faults
-        self._want_offers = want_offers
-        self._resizes: dict[str, _Resize] = {}
-        """The state of each resize, by instance id."""
-        self._deployed_at: dict[str, float | None] = {}
-        """For each resident app, when its last deployment ended, or None during a deployment.
+    _options: Options
+    _clock: Clock
+    _instances: Instances
+    _definition: Callable[[Instance], RunSpec]
+    _random: Random
+    _faults: Faults
+    _want_offers: Callable[[], None]
+    _resizes: dict[str, _Resize] = field(default_factory=dict)
+    """The state of each resize, by instance id."""
+    _deployed_at: dict[str, float | None] = field(default_factory=dict)
+    """For each resident app, when its last deployment ended, or None during a deployment.
 
-        If this Marathon leader has seen no deployment of the app, the value is the time of the first call of `review`.
-        """
+    If this Marathon leader has seen no deployment of the app, the value is the time of the first call of `review`.
+    """
 
     @property
     def wants_offers(self) -> bool:

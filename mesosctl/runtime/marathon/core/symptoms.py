@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.availability import Assessor
@@ -46,29 +47,23 @@ _PUBLIC_NAME_ADVICE = "if it accepts only its public name, set that as the check
 _SLOW_START_ADVICE = "if it needs longer to start, set gracePeriodSeconds in its health check"
 
 
+@dataclass(eq=False, repr=False)
 class Symptoms:
     """Measures the symptoms of apps.
 
-    The callback `definition` returns the definition that an instance would run next. `lingering` has the apps whose old
-    instances are about to stop after a switch of routes.
+    The callback `_definition` returns the definition that an instance would run next. `_lingering` has the apps whose
+    old instances are about to stop after a switch of routes.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        instances: Instances,
-        health: HealthChecks,
-        definition: Callable[[Instance], RunSpec],
-        assessor: Assessor,
-        lingering: Collection[str],
-    ) -> None:
-        self._lingering = lingering
-        self._clock = clock
-        self._instances = instances
-        self._health = health
-        self._definition = definition
-        self._assessor = assessor
-        self._leading_since = clock.monotonic()
+    _clock: Clock
+    _instances: Instances
+    _health: HealthChecks
+    _definition: Callable[[Instance], RunSpec]
+    _assessor: Assessor
+    _lingering: Collection[str]
+
+    def __post_init__(self) -> None:
+        self._leading_since = self._clock.monotonic()
         self._standstills: dict[str, float] = {}
         """A cache of each deployment's standstill, the seconds for which it has made no progress, by the deployment's
         id.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.fallbacks import DEFAULT_STRATEGY, REMEMBER_SECONDS
@@ -14,29 +15,23 @@ RETURN_SECONDS = 90.0
 """How long an agent may need to find a master again. The agent waits up to a minute between two attempts."""
 
 
+@dataclass(eq=False, repr=False)
 class UnreachableTimers:
     """Runs the timers of `unreachableStrategy`, which replace an unreachable instance and later remove it.
 
-    The first timer calls `deactivate` and the second calls `expunge`, both with the instance's id. Each call is
-    followed by `reconcile_soon`.
+    The first timer calls `_deactivate` and the second calls `_expunge`, both with the instance's id. Each call is
+    followed by `_reconcile_soon`.
 
     No timer runs while Marathon has no master, because no replacement could start, and Marathon would not notice the
     agent's return.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        deactivate: Callable[[str], None],
-        expunge: Callable[[str], None],
-        reconcile_soon: Callable[[], None],
-    ) -> None:
-        self._clock = clock
-        self._deactivate = deactivate
-        self._expunge = expunge
-        self._reconcile_soon = reconcile_soon
-        self._timers: dict[str, tuple[Timer, Timer]] = {}
-        self._connected_at: float | None = None
+    _clock: Clock
+    _deactivate: Callable[[str], None]
+    _expunge: Callable[[str], None]
+    _reconcile_soon: Callable[[], None]
+    _timers: dict[str, tuple[Timer, Timer]] = field(default_factory=dict)
+    _connected_at: float | None = None
 
     def on_connected(self, unreachable: Iterable[Instance]) -> None:
         """Start the timers of these unreachable instances afresh, now that Marathon has a master."""
