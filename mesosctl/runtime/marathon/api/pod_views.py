@@ -151,8 +151,7 @@ def _derive_instance_state(marathon: Marathon, instance: Instance) -> str:
         return "STAGING"
     if instance.condition is not Condition.RUNNING:
         return "DEGRADED"
-    has_health_checks = instance.app.has_health_checks
-    return "STABLE" if not has_health_checks or marathon.healthy(instance) else "DEGRADED"
+    return "STABLE" if not instance.app.has_health_checks or marathon.healthy(instance) else "DEGRADED"
 
 
 def _render_container(container: PodContainer, task: InstanceTask) -> Json:

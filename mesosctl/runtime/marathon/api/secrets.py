@@ -203,7 +203,7 @@ class SecretRoutes(Endpoint):
                 uses[name].specs.append(spec)
 
         # Jobs can use secrets too. Each job is described here as an app.
-        for spec in marathon.secrets.list_other_specs():
+        for spec in marathon.jobs.apps:
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
                 uses[name].jobs.add(spec.id)

@@ -189,8 +189,7 @@ class Crashes:
             return None
         # If the last two crashes had different causes, the instance is not repeating one failure. So a new task that
         # runs, and passes any health checks, counts as a recovery.
-        has_health_checks = app.has_health_checks
-        if series.is_new_cause and (healthy or not has_health_checks):
+        if series.is_new_cause and (healthy or not app.has_health_checks):
             return None
 
         # If a restart of Docker ended the last crashed task, its run time says nothing about how long the app can run.

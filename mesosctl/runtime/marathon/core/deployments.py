@@ -69,11 +69,7 @@ _MAX_NAMED = 3
 """`AppTurn.waits_for` lists at most this many apps."""
 
 
-class DeploymentRefusedError(Exception):
-    """Base class of the errors in this module: a change is refused, and nothing happens."""
-
-
-class LockedError(DeploymentRefusedError):
+class LockedError(Exception):
     """Running deployments change the same apps (HTTP status 409). `deployments` has their ids."""
 
     def __init__(self, deployments: tuple[str, ...]) -> None:
@@ -81,11 +77,11 @@ class LockedError(DeploymentRefusedError):
         super().__init__(f"App is locked by one or more deployments: {', '.join(deployments)}")
 
 
-class TooManyDeploymentsError(DeploymentRefusedError):
+class TooManyDeploymentsError(Exception):
     """The limit `--max_running_deployments` is reached (HTTP status 403)."""
 
 
-class UnknownDeploymentError(DeploymentRefusedError):
+class UnknownDeploymentError(Exception):
     """There is no deployment with the given id (HTTP status 404)."""
 
 
@@ -338,7 +334,8 @@ class Deployments:
         """End a deployment and leave its apps as they are."""
         run = self._runs[deployment_id]
         if run.step:
-            self._publish(events.deployment_step_failure(run.deployment, run.deployment.steps[run.step - 1]))
+            step = run.deployment.steps[run.step - 1]
+            self._publish(events.deployment_step("deployment_step_failure", run.deployment, step))
         self._publish(events.deployment_failed(run.deployment, reason))
         self._end_run(run)
 
@@ -423,7 +420,7 @@ class Deployments:
         if run.awaited or (run.busy and run.step == len(steps)):
             return
         if run.step:
-            self._publish(events.deployment_step_success(run.deployment, steps[run.step - 1]))
+            self._publish(events.deployment_step("deployment_step_success", run.deployment, steps[run.step - 1]))
         self._begin_next_step(run)
 
     def _begin_next_step(self, run: _Run) -> None:
@@ -437,7 +434,7 @@ class Deployments:
 
         step = deployment.steps[run.step]
         run.step += 1
-        self._publish(events.deployment_info(deployment, step))
+        self._publish(events.deployment_step("deployment_info", deployment, step))
         for action in step.actions:
             run.busy.add(action.app)
             run.awaited.add(action.app)

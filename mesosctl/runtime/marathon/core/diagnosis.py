@@ -31,6 +31,7 @@ from mesosctl.runtime.marathon.core.obstacles import (
     Obstacle,
     find_docker_obstacle,
     find_obstacle,
+    join_names,
     make_no_room_obstacle,
 )
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
@@ -162,10 +163,10 @@ class Diagnoser:
         elif waiting:
             cause = _Cause(AppStatus.WAITING, waiting.obstacle.cause, waiting.obstacle.message)
         elif absent:
-            message = f"it ran on {_join_names(_list_hosts(absent))}, from which the new leading master has not heard"
+            message = f"it ran on {join_names(_list_hosts(absent))}, from which the new leading master has not heard"
             cause = _Cause(AppStatus.WAITING, "unreachable", message)
         elif unhealthy:
-            message = _append_error(f"the health check fails on {_join_names(unhealthy.hosts)}", unhealthy.error)
+            message = _append_error(f"the health check fails on {join_names(unhealthy.hosts)}", unhealthy.error)
             cause = _Cause(AppStatus.UNHEALTHY, "health-check", message)
         else:
             cause = _diagnose_without_problems(counts, urls, is_deploying=bool(turn))
@@ -182,7 +183,7 @@ class Diagnoser:
             waiting=waiting.details if waiting else None,
             unhealthy=unhealthy,
             urls=urls,
-            absent_hosts=tuple(sorted({instance.agent.host for instance in absent if instance.agent})),
+            absent_hosts=_list_hosts(absent),
             replaced=self._list_replaced(app, instances),
             downloads=self._launcher.downloads.list_progress(active),
             release=record.release.to_status() if record.release else None,
@@ -252,7 +253,7 @@ class Diagnoser:
         pending = [instance for instance in new if not self._ready(instance)]
 
         if turn.waits_for:
-            reason = f"waiting for {_join_names(sorted(turn.waits_for))}"
+            reason = f"waiting for {join_names(sorted(turn.waits_for))}"
             if isinstance(app, Pod) or turn.waits_for[0] not in app.dependencies:
                 reason += ", because they share a deployment"
             wait = _DeploymentWait(WaitsFor.OTHER_APPS, reason)
@@ -432,7 +433,7 @@ class Diagnoser:
         elif reinstalled_hosts := _list_hosts(list(filter(self._agents.has_successor, bound_to_agent))):
             # The host was reinstalled, and has registered as a new agent. The old agent with the volume will not
             # return.
-            message = f"its volume was on {_join_names(reinstalled_hosts)}, which came back as a new agent without it"
+            message = f"its volume was on {join_names(reinstalled_hosts)}, which came back as a new agent without it"
             obstacle, hosts = Obstacle("volume", message), reinstalled_hosts
         elif bound_to_agent:
             obstacle = find_docker_obstacle(declined) or _explain_wait_for_agents(bound_to_agent[0], hosts, declined)
@@ -465,9 +466,9 @@ class Diagnoser:
             return obstacle
 
         is_or_are = "is" if len(hosts) == 1 else "are"
-        message = f"it ran on {_join_names(hosts)}, which {is_or_are} unreachable"
+        message = f"it ran on {join_names(hosts)}, which {is_or_are} unreachable"
         if not any(instance.task and instance.task.started_at for instance in current_fallbacks):
-            message = f"it was sent to {_join_names(hosts)}, which {is_or_are} unreachable"
+            message = f"it was sent to {join_names(hosts)}, which {is_or_are} unreachable"
         else:
             message += "; its task may still be running there"
         # If no reachable instance is ready, the load balancer keeps sending clients to the unreachable task. Say so.
@@ -523,7 +524,8 @@ class Diagnoser:
             reasons = "all are full, drained or down, or the master gives their resources to another framework"
             return Obstacle("no-offers", f"no agent offers resources: {reasons}")
         spec = self._definition(instance)
-        return find_obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
+        roles = self._launcher.matcher.get_accepted_roles(spec)
+        return find_obstacle(spec, declined, self._instances.placement(spec), roles)
 
     def _find_refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
         """Return why Marathon itself refuses to launch these instances, regardless of offers, or None if it is
@@ -594,7 +596,7 @@ def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined:
     does_or_do, is_or_are = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
         risk = "its task may still be running there, so it waits until the host returns or is removed"
-        return Obstacle("unreachable", f"it ran on {_join_names(hosts)}, which {is_or_are} unreachable; {risk}")
+        return Obstacle("unreachable", f"it ran on {join_names(hosts)}, which {is_or_are} unreachable; {risk}")
 
     if instance.task:
         why = f"{is_or_are} unreachable"
@@ -603,7 +605,7 @@ def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined:
     else:
         # Marathon has no task on this agent and gets no offers from it, so it cannot tell whether the agent is up.
         why = f"{is_or_are} unreachable or {does_or_do} not offer it"
-    return Obstacle("volume", f"its volume is on {_join_names(hosts)}, which {why}")
+    return Obstacle("volume", f"its volume is on {join_names(hosts)}, which {why}")
 
 
 def _append_error(text: str, error: str) -> str:
@@ -612,8 +614,3 @@ def _append_error(text: str, error: str) -> str:
 
 def _list_hosts(instances: Sequence[Instance]) -> tuple[str, ...]:
     return tuple(sorted({instance.agent.host for instance in instances if instance.agent}))
-
-
-def _join_names(names: Sequence[str]) -> str:
-    """Join the first three names with commas, and add how many more there are."""
-    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")

@@ -145,16 +145,8 @@ def group_change_success(group_id: str, version: str) -> Event:
     return {"groupId": group_id, "version": version, "eventType": "group_change_success"}
 
 
-def deployment_info(deployment: Deployment, step: Step) -> Event:
-    return {"plan": _render_plan(deployment), "currentStep": _render_step(step), "eventType": "deployment_info"}
-
-
-def deployment_step_success(deployment: Deployment, step: Step) -> Event:
-    return {"plan": _render_plan(deployment), "currentStep": _render_step(step), "eventType": "deployment_step_success"}
-
-
-def deployment_step_failure(deployment: Deployment, step: Step) -> Event:
-    return {"plan": _render_plan(deployment), "currentStep": _render_step(step), "eventType": "deployment_step_failure"}
+def deployment_step(event_type: str, deployment: Deployment, step: Step) -> Event:
+    return {"plan": _render_plan(deployment), "currentStep": _render_step(step), "eventType": event_type}
 
 
 def deployment_success(deployment: Deployment) -> Event:

@@ -160,8 +160,7 @@ class HealthChecks:
         `is_inherited` means that an earlier leader launched the instance. That leader's results are lost, so the checks
         are assumed to have passed before.
         """
-        has_health_checks = instance.app.has_health_checks
-        if not has_health_checks:
+        if not instance.app.has_health_checks:
             return True
         if isinstance(instance.app, Pod):
             return bool(_compute_pod_health(instance))

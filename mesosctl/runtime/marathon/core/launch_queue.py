@@ -30,7 +30,7 @@ from __future__ import annotations
 
 import uuid
 from collections import deque
-from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 from random import Random
@@ -361,10 +361,6 @@ class Launcher:
     def find_secret_problem(self, app: RunSpec) -> str | None:
         """Return a message about the first of the app's secrets that cannot be used, or None."""
         return next((violation.message for violation in self._secrets.violations(app)), None)
-
-    def roles(self, app: RunSpec) -> Collection[str]:
-        """Return the Mesos roles whose resources the app may use."""
-        return self.matcher.get_accepted_roles(app)
 
     def _get_backoff_end(self, app: RunSpec) -> float:
         """Return the end of the app's backoff in seconds since the epoch, or 0 if it has none."""
@@ -891,6 +887,3 @@ def _make_task_records(spec: RunSpec, instance: Instance, match: Match, now: flo
             for container, allocation in zip(spec.containers, match.allocations[1:], strict=True)
         )
     return (InstanceTask(id=instance.task_id, staged_at=now, ports=match.ports, since=now),)
-
-
-# Statistics for GET /v2/queue.

@@ -158,18 +158,19 @@ class Marathon:
         secrets: SecretStore | None = None,
     ) -> None:
         """Create and connect the parts of the core. `random` is used to choose ports and ids."""
-        self._options = self.options = options
+        self.options = options
         self._clock = clock
         self._effects = effects
         self._random = random or Random()
         self.secrets = secrets or SecretStore()
 
-        self._root = Group()
-        self._apps: dict[str, App] = {}
-        self._specs: dict[str, RunSpec] = {}
+        self.root = Group()
+        self.apps: Mapping[str, App] = {}
+        self.specs: Mapping[str, RunSpec] = {}
+        """All apps and pods, by id."""
         self._version = ""
         """The latest version that the tree has had. Versions are timestamps, and each new one must be later."""
-        self._connected = False
+        self.has_master = False
         self._began = self._connected_at = clock.monotonic()
 
         self._queue = ReconcileQueue(clock, self._reconcile_app)
@@ -179,7 +180,6 @@ class Marathon:
         )
         self.jobs, self.matcher = self._launcher.jobs, self._launcher.matcher
         self.downloads = self._launcher.downloads
-        self.secrets.list_other_specs = lambda: self.jobs.apps
 
         self._replaced = ReplacedTasks(clock, effects)
         """Records of unreachable tasks that have been replaced, but may still be running."""
@@ -189,7 +189,7 @@ class Marathon:
         )
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names, self._passes_checks)
-        self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
+        self.history = Histories(clock, effects, lambda app_id: app_id in self.specs)
         self.images = ImagePins(options, self.history, self._instances)
         self._launcher.add_image_request = self.images.add_request
         self.crashes = Crashes(clock, self._instances, self.history, self._health, apache_mesos=options.apache_mesos)
@@ -201,7 +201,7 @@ class Marathon:
             readiness=self._readiness,
             ports=self.ports,
             crashes=self.crashes,
-            find_spec=lambda app_id: self._specs.get(app_id),
+            find_spec=lambda app_id: self.specs.get(app_id),
             may_serve=self._may_serve,
             is_leaving=self.is_leaving,
             is_stopping_in_time=lambda instance: self._lifecycle.kills.is_within_grace_period(instance),
@@ -251,7 +251,7 @@ class Marathon:
             self._choose_definition,
             self._queue.run_soon,
         )
-        self._lost = LostTasks(effects, self._instances, self._replaced, self._lifecycle, lambda: self._connected)
+        self._lost = LostTasks(effects, self._instances, self._replaced, self._lifecycle, lambda: self.has_master)
         self.residents = ResidentInstances(
             clock,
             self._instances,
@@ -295,7 +295,8 @@ class Marathon:
         Deployments continue, and the periodic work is scheduled. The master is asked about the tasks later, in
         `on_connected`.
         """
-        self._set_root(snapshot.root)
+        self.root, self.apps = snapshot.root, collect_apps(snapshot.root)
+        self.specs = {**self.apps, **collect_pods(snapshot.root)}
         self._version = snapshot.root.version or format_version(self._clock.now())
         self.history.load(snapshot.histories)
         # Some stored entries are not real instances, but only records of replaced tasks that may still be running.
@@ -305,7 +306,7 @@ class Marathon:
         self._replaced.load(filter(is_record, snapshot.instances))
         self.jobs.start(snapshot.jobs)
         self.departures.take_over(snapshot)
-        self.release_records.load(snapshot, self._specs, self._clock.now(), self._options)
+        self.release_records.load(snapshot, self.specs, self._clock.now(), self.options)
 
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
@@ -313,17 +314,17 @@ class Marathon:
             with self._launcher.faults.contain_errors(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
                 self.residents.resume_hold(instance)
-        for app_id in self._apps:
+        for app_id in self.apps:
             self._switch.take_over(app_id)
-        self._review_routes(self._apps)
+        self._review_routes(self.apps)
         self._handovers.take_over()
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
 
         self._queue_all()
-        self._repeat_every(self._options.scale_first, self._options.scale_interval, self._queue_all)
+        self._repeat_every(self.options.scale_first, self.options.scale_interval, self._queue_all)
         self._repeat_every(_OVERDUE_SECONDS, _OVERDUE_SECONDS, self._check_overdue)
-        self._repeat_every(self._options.reconcile_first, self._options.reconcile_interval, self._reconcile_old_tasks)
+        self._repeat_every(self.options.reconcile_first, self.options.reconcile_interval, self._reconcile_old_tasks)
         self._queue.run()
 
     # The API.
@@ -338,30 +339,13 @@ class Marathon:
         return self._clock.now()
 
     @property
-    def root(self) -> Group:
-        return self._root
-
-    @property
-    def apps(self) -> Mapping[str, App]:
-        return self._apps
-
-    @property
-    def specs(self) -> Mapping[str, RunSpec]:
-        """All apps and pods, by id."""
-        return self._specs
-
-    @property
     def departing(self) -> Mapping[str, RunSpec]:
         """The apps and pods that a rollback has taken out of the tree, but is not stopping yet, by id."""
         return self._deployments.list_departing()
 
     @property
-    def has_master(self) -> bool:
-        return self._connected
-
-    @property
     def _seconds_connected(self) -> float:
-        return self._clock.monotonic() - self._connected_at if self._connected else 0.0
+        return self._clock.monotonic() - self._connected_at if self.has_master else 0.0
 
     def instances(self, app_id: str | None = None) -> list[Instance]:
         """Return the instances of one app or of all, including those that wait to be launched."""
@@ -399,7 +383,7 @@ class Marathon:
 
     def passes_readiness(self, instance: Instance) -> bool:
         """Return False while a deployment waits for the readiness checks of this instance, otherwise True."""
-        spec = self._specs.get(instance.app_id)
+        spec = self.specs.get(instance.app_id)
         is_being_deployed = (
             spec is not None and spec.version == instance.app.version and bool(self.list_deployment_ids(spec.id))
         )
@@ -475,7 +459,7 @@ class Marathon:
         """Return the status of an app or a pod, together with the cause of that status."""
         # `turn` tells which deployment is changing the app, and what the app waits for in that deployment.
         turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
-        diagnosis = self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
+        diagnosis = self._diagnoser.diagnose(app, turn=turn, connected=self.has_master, urls=urls)
         record = self.release_records.get(app.id)
         if self.has_ingress and (record.routed or record.handovers):
             awaits_urls = self._handovers.awaits_urls(app.id)
@@ -505,12 +489,12 @@ class Marathon:
 
     def diagnose_all(self) -> list[Diagnosis]:
         """Return the diagnoses of all apps and pods, sorted by id."""
-        return [self.diagnose(self._specs[app_id]) for app_id in sorted(self._specs)]
+        return [self.diagnose(self.specs[app_id]) for app_id in sorted(self.specs)]
 
     def set_aside(self) -> list[SetAside]:
         """Return the apps, pods and jobs that Marathon cannot act on, each with the reason."""
         items: list[SetAside] = []
-        for spec in self._specs.values():
+        for spec in self.specs.values():
             if reason := self._launcher.set_aside_reason(spec):
                 items.append(SetAside("pod" if isinstance(spec, Pod) else "app", spec.id, reason))
         return [*items, *self.jobs.set_aside()]
@@ -548,7 +532,7 @@ class Marathon:
         Raise LockedError, TooManyDeploymentsError or ValidationError if the change is refused. Exceptions from `change`
         pass through.
         """
-        old = self._root
+        old = self.root
         planned = self.plan_update(old, change(old), restart=restart, kills=kills)
         return self.commit_update(planned, force=force, by=by)
 
@@ -578,7 +562,7 @@ class Marathon:
     def _deploy_rollback(
         self, root: Group, app_ids: Collection[str], check: StartupCheck | None = None, by: str | None = None
     ) -> Deployment:
-        planned = self.plan_update(self._root, root, rolled_back=app_ids, startup_check=check)
+        planned = self.plan_update(self.root, root, rolled_back=app_ids, startup_check=check)
         deployment = reverse_steps(planned.deployment, self.rollbacks.list_urgent(app_ids, root))
         return self.commit_update(planned._replace(deployment=deployment), force=True, by=by)
 
@@ -612,7 +596,7 @@ class Marathon:
 
         `region` is the master's region. Apps run in that region unless they ask for another.
         """
-        self._connected, self._connected_at = True, self._clock.monotonic()
+        self.has_master, self._connected_at = True, self._clock.monotonic()
         self._lifecycle.on_connected()
         self.agents.on_connected()
         self._reconcile_tasks()
@@ -620,11 +604,11 @@ class Marathon:
         self._clock.after(_NEWS_SECONDS + 0.01, self._continue_upgrades)
 
     def _continue_upgrades(self) -> None:
-        for app_id in filter(self.list_deployment_ids, list(self._specs)):
+        for app_id in filter(self.list_deployment_ids, list(self.specs)):
             self._reconcile_now(app_id)
 
     def on_disconnected(self) -> None:
-        self._connected = False
+        self.has_master = False
         self._lifecycle.on_disconnected()
         self._launcher.on_disconnected()
         self.agents.on_disconnected()
@@ -680,7 +664,6 @@ class Marathon:
         old: Group,
         new: Group,
         *,
-        version: str | None = None,
         restart: Collection[str] = (),
         rolled_back: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
@@ -695,13 +678,13 @@ class Marathon:
         A dry run calls only this method and `find_overridden`, so every reason to refuse an update must be checked in
         one of the two.
         """
-        version = version or next_version(self._clock.now(), self._version)
+        version = next_version(self._clock.now(), self._version)
         restorable = self.release_records.list_definitions()
-        new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max, restorable)
+        new = assign_service_ports(old, new, self.options.local_port_min, self.options.local_port_max, restorable)
         target = stamp_versions(old, new, version, restart=restart, rolled_back=rolled_back)
 
         violations = validate_group(target, old, self.volume_sizes)
-        violations += find_reservation_violations(old, target, self._options)
+        violations += find_reservation_violations(old, target, self.options)
         if violations:
             raise ValidationError(*violations)
 
@@ -729,7 +712,7 @@ class Marathon:
         locking = self._deployments.find_locking_ids(deployment.affected)
         if locking and not force:
             raise LockedError(locking)
-        if deployment.steps and len(self._deployments) - len(locking) >= self._options.max_deployments:
+        if deployment.steps and len(self._deployments) - len(locking) >= self.options.max_deployments:
             raise TooManyDeploymentsError
         return locking
 
@@ -739,8 +722,8 @@ class Marathon:
         Running deployments of the same apps give way. The new deployment begins once it is stored. This can raise
         the same errors as `find_overridden`.
         """
-        deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
-        assert deployment.original is self._root
+        deployment, old_specs, now = planned.deployment, self.specs, self._clock.now()
+        assert deployment.original is self.root
         self.find_overridden(deployment, force=force)
         # A rollback can concern an app for which it has no step.
         app_ids = dict.fromkeys((*deployment.affected, *sorted(planned.rolled_back)))
@@ -756,13 +739,13 @@ class Marathon:
         changes = [DeploymentAdded(deployment) if isinstance(one, DeploymentAdded) else one for one in planned.changes]
 
         self._version = max(self._version, deployment.version)
-        self._root, self._apps, self._specs = deployment.target, planned.apps, planned.specs
+        self.root, self.apps, self.specs = deployment.target, planned.apps, planned.specs
         for app_id in deployment.affected:
             self._launcher.faults.forget(app_id)
         if deployment.steps:
             self._deployments.add(deployment)
-        self.images.on_update(deployment.affected, old_specs, self._specs, planned.image_sources)
-        history += history_changes.make_start_events(deployment, old_specs, self._specs, planned.rolled_back, now, by)
+        self.images.on_update(deployment.affected, old_specs, self.specs, planned.image_sources)
+        history += history_changes.make_start_events(deployment, old_specs, self.specs, planned.rolled_back, now, by)
         successors = self._handovers.begin(*urls_before) if urls_before else []
         changes += (HistoryChanged(app_id, self.history.get_history(app_id)) for app_id in successors)
         self._effects.persist([*changes, *self.history.add(history)], lambda: self._begin_deployment(deployment))
@@ -775,15 +758,13 @@ class Marathon:
         """Choose these apps' routes at once, because the ingress may ask before the reconciler runs."""
         for app_id in app_ids:
             with self._launcher.faults.contain_errors(app_id, "choose its routes"):
-                self._switch.review(app_id, self._specs.get(app_id), self.instances(app_id))
+                self._switch.review(app_id, self.specs.get(app_id), self.instances(app_id))
                 self._handovers.review(app_id)
 
     def _is_failing_at_ingress(self, app_id: str) -> bool:
         """Return whether the app's release has no outcome yet, and the ingress cannot use its new instances."""
         release = self.release_records.get(app_id).release
-        urls = (
-            self.serving.list_urls(self._specs[app_id]) if release and release.state == ReleaseState.DEPLOYING else ()
-        )
+        urls = self.serving.list_urls(self.specs[app_id]) if release and release.state == ReleaseState.DEPLOYING else ()
         return any(url.required and url.reason == UrlReason.TASKS_UNREACHABLE for url in urls)
 
     def _override_deployments(
@@ -824,20 +805,15 @@ class Marathon:
 
     def _on_deployment_finished(self, deployment: Deployment) -> None:
         events = history_changes.make_finish_events(deployment, self._clock.now())
-        self._record_history((app_id, event) for app_id, event in events if app_id in self._specs)
+        self._record_history((app_id, event) for app_id, event in events if app_id in self.specs)
 
     def _describe_trouble(self, app_id: str) -> str:
         """Return what is wrong with an app's current configuration, or "" if nothing is."""
-        symptoms = self.diagnose(self._specs[app_id]).symptoms if app_id in self._specs else ()
+        symptoms = self.diagnose(self.specs[app_id]).symptoms if app_id in self.specs else ()
         return symptoms[0].reason if symptoms else ""
 
     def _record_history(self, events: Iterable[tuple[str, HistoryEvent]]) -> None:
         self._effects.persist(self.history.add(events), lambda: None)
-
-    def _set_root(self, root: Group) -> None:
-        self._root = root
-        self._apps = collect_apps(root)
-        self._specs = {**self._apps, **collect_pods(root)}
 
     def _scale_down(self, instances: Mapping[str, Instance], force: bool, by: str | None) -> Deployment:
         """Start a deployment that scales the apps down by exactly these instances."""
@@ -848,7 +824,7 @@ class Marathon:
 
         def change(root: Group) -> Group:
             for app_id, ids in by_app.items():
-                if app := self._specs.get(app_id):
+                if app := self.specs.get(app_id):
                     root = put(root, with_instances(app, max(0, app.instances - len(ids))))
             return root
 
@@ -867,7 +843,7 @@ class Marathon:
 
     def _queue_all(self) -> None:
         """Add every app that has a definition or instances to the reconcile queue."""
-        for app_id in (*self._specs, *self._instances.list_app_ids()):
+        for app_id in (*self.specs, *self._instances.list_app_ids()):
             self._queue.add(app_id)
 
     def _reconcile_now(self, app_id: str) -> None:
@@ -877,7 +853,7 @@ class Marathon:
     def _reconcile_app(self, app_id: str) -> None:
         with self._launcher.faults.contain_errors(app_id, "start and stop its instances"):
             self._launch_and_kill(app_id)
-            self.ports.update_app(app_id, self._specs.get(app_id))
+            self.ports.update_app(app_id, self.specs.get(app_id))
             self._handovers.review(app_id)
             self._releases.judge(app_id)
 
@@ -889,7 +865,7 @@ class Marathon:
         """
         instances = self._instances.list_by_app(app_id)
         awaits_probes = self._releases.prepare(app_id, instances)
-        self._switch.review(app_id, self._specs.get(app_id), instances)
+        self._switch.review(app_id, self.specs.get(app_id), instances)
         desired = self._deployments.desired_state(app_id)
         if (desired and desired.replace) or self.release_records.get(app_id).open_release:
             self._launcher.claims.note_upgrade(app_id, instances, desired.count_before if desired else 0)
@@ -897,7 +873,7 @@ class Marathon:
             self._launcher.claims.forget(app_id)
 
         if desired is None:
-            app = self._specs.get(app_id)
+            app = self.specs.get(app_id)
             if app is None and not instances:
                 return
             # Without a definition, the app has been removed, and its remaining instances must be removed too.
@@ -959,7 +935,7 @@ class Marathon:
         instances. But an app that is already stored may exceed these limits, and must still make progress. So every app
         may have `_MIN_BATCH_SIZE` instances in the queue, and more are added as the waiting instances are launched.
         """
-        limits, waiting = self._options.limits, self._instances.count_waiting(app_id)
+        limits, waiting = self.options.limits, self._instances.count_waiting(app_id)
         room = min(
             limits.get_value(INSTANCES) - waiting,
             limits.get_value(TOTAL_INSTANCES) - self._instances.count_without_task(),
@@ -1003,7 +979,7 @@ class Marathon:
             may_stay = (desired.replace or desired.keep) and instance.task is None
             is_restarted = may_stay and self._health_view.is_restartable(instance)
             return instance.app if is_restarted else desired.app
-        return self._specs.get(instance.app_id, instance.app)
+        return self.specs.get(instance.app_id, instance.app)
 
     def _on_unhealthy(self, instance: Instance, reason: str) -> None:
         self._lifecycle.kill_unhealthy(instance, reason)
@@ -1041,7 +1017,7 @@ class Marathon:
 
         A task whose launch is not confirmed yet is left out if it is younger than `least_age` seconds.
         """
-        if self._connected:
+        if self.has_master:
             if tasks := self._instances.tasks(least_age):
                 self._effects.reconcile(tasks)
             # Also ask for all tasks that the master knows, in order to find tasks that Marathon does not know.

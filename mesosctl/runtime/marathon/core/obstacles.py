@@ -27,7 +27,6 @@ from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 STOP_OLD_FIRST = "add an agent, or let old instances stop first: lower minimumHealthCapacity in upgradeStrategy"
 """The suggested fix when the old instances of an upgrade leave no room for the new ones. Other modules use it."""
-_SHOWN_HOSTS = 3
 _SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}
 _UNITS = {"cpus": "CPUs", "mem": "MB of memory", "disk": "MB of disk", "gpus": "GPUs"}
 _EXCLUDING_REASONS = (
@@ -107,20 +106,17 @@ def find_obstacle(
 
 def find_docker_obstacle(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
     """Return an obstacle that lists the agents where only a stopped Docker prevents the launch, or None."""
-    hosts = tuple(
-        sorted(
-            {
-                declined_offer.offer.agent.host
-                for declined_offer in declined
-                if declined_offer.reasons == (Reason.DOCKER,)
-            }
-        )
-    )
+    hosts = tuple(sorted({offer.agent.host for offer, reasons in declined if reasons == (Reason.DOCKER,)}))
     if not hosts:
         return None
-    others = f" and {len(hosts) - _SHOWN_HOSTS} more" if len(hosts) > _SHOWN_HOSTS else ""
-    message = f"Docker is down on {', '.join(hosts[:_SHOWN_HOSTS])}{others}, and it fits on no other agent"
+
+    message = f"Docker is down on {join_names(hosts)}, and it fits on no other agent"
     return Obstacle("docker", message, fix="start Docker there; see: mesosctl doctor", hosts=hosts)
+
+
+def join_names(names: Sequence[str]) -> str:
+    """Join the first three names with commas, and add how many more there are."""
+    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
 def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) -> str:

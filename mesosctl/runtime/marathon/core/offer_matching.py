@@ -28,7 +28,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute, Resource
 from mesosctl.runtime.resources.roles import UNRESERVED
-from mesosctl.shared.marathon_model import Constraint, Pod, PodContainer, RunSpec, allows
+from mesosctl.shared.marathon_model import Constraint, Pod, RunSpec, allows
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 PlacedAgents = Placement | Sequence[TaskAgent]
@@ -290,15 +290,11 @@ def list_demands(spec: RunSpec) -> tuple[Demand, ...]:
             container.resources.mem,
             container.resources.disk,
             container.resources.gpus,
-            _list_host_ports(container),
+            tuple(endpoint.hostPort for endpoint in container.endpoints),
         )
         for container in spec.containers
     )
     return (Demand(executor.cpus, executor.mem, executor.disk), *containers)
-
-
-def _list_host_ports(container: PodContainer) -> tuple[int | None, ...]:
-    return tuple(endpoint.hostPort for endpoint in container.endpoints)
 
 
 def _sort_reasons(reasons: Collection[Reason]) -> tuple[Reason, ...]:

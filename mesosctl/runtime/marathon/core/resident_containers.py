@@ -87,7 +87,7 @@ def with_running_hostname(instance: Instance) -> Instance:
     """
     if instance.hostname or not has_lasting_hostname(instance.app):
         return instance
-    name = _read_container_config(instance).hostname
+    name = _read_inspection(instance).config.hostname
     return msgspec.structs.replace(instance, hostname=name) if _HOSTNAME.fullmatch(name) else instance
 
 
@@ -101,7 +101,7 @@ def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[
     for instance in instances:
         if not (instance.is_running and isinstance(instance.app, App) and get_image(instance.app)):
             continue
-        declared = _read_container_config(instance).volumes or {}
+        declared = _read_inspection(instance).config.volumes or {}
         paths = {posixpath.normpath(path)[:_MAX_REPORTED_PATH_LENGTH] for path in declared}
         paths -= _read_disposable_paths(app) | _read_disposable_paths(instance.app)
         uncovered.update(path for path in paths if not is_covered(path, instance.app))
@@ -156,10 +156,6 @@ def read_image_id(instance: Instance) -> str:
     """Return the id of the image that the instance's container runs, or "" if it is unknown."""
     id = _read_inspection(instance).image
     return id if re.fullmatch("sha256:[0-9a-f]{64}", id) else ""
-
-
-def _read_container_config(instance: Instance) -> _Config:
-    return _read_inspection(instance).config
 
 
 def _read_inspection(instance: Instance) -> _Inspection:

@@ -399,13 +399,9 @@ def _get_move_stage(instance: Instance) -> MoveStage | None:
     return MoveStage.PLACING if instance.needs_site else MoveStage.RESERVED
 
 
-def _is_unused_since(instance: Instance, incarnation: int) -> bool:
-    return instance.task is None and instance.incarnation == incarnation
-
-
 def _require_unused_since(instance: Instance, incarnation: int) -> None:
     """Raise ResidentConflict if the instance has had a task since it was stopped with this incarnation."""
-    if not _is_unused_since(instance, incarnation):
+    if instance.task is not None or instance.incarnation != incarnation:
         raise ResidentConflict(instance, "has been started again, so its data may have changed")
 
 

@@ -19,7 +19,7 @@ import msgspec
 from mesosctl.runtime.marathon.core.route_switch import RouteSwitch
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.runtime.marathon.core.url_index import UrlIndex, split_route
-from mesosctl.shared.marathon_model import App, Group, PortMapping, RunSpec
+from mesosctl.shared.marathon_model import App, Group, PortMapping, RunSpec, config_version
 from mesosctl.shared.marathon_model.answers.serving import RouteRevision
 from mesosctl.shared.marathon_model.deployment_groups import resolve_members
 from mesosctl.shared.marathon_model.ingress import (
@@ -295,8 +295,7 @@ def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
     In a cluster with an ingress, the API refuses a definition with a conflicting claim. So conflicts only exist between
     apps that were defined before the ingress was added.
     """
-    configured_at = app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version
-    return not has_labels(app), configured_at, app.id
+    return not has_labels(app), config_version(app), app.id
 
 
 def is_known_to_listen(app: App, route: IngressRoute) -> bool:

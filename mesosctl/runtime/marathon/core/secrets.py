@@ -11,7 +11,7 @@ task has, and nothing about secrets has to be stored with the task.
 from __future__ import annotations
 
 import hmac
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -106,11 +106,6 @@ class SecretStore:
     ) -> None:
         self.sealed: Mapping[str, SealedSecret] = {} if sealed is None else sealed
         """The stored secrets, by name. The caller updates this whenever it stores a secret."""
-        self.list_other_specs: Callable[[], Iterable[RunSpec]] = tuple
-        """A callback that returns the definitions of jobs, which can use secrets too. The default returns nothing.
-
-        The API calls it in order not to remove a secret that is in use.
-        """
         self._keys = keys
         self._apache_mesos = apache_mesos
 

@@ -281,7 +281,7 @@ class Serving:
         reporting_hosts = [host for host in hosts if host in self._received] if route.port else []
         if reporting_hosts and settings.serves(route) and route not in port.app_routes.exposure.refused:
             for host in reporting_hosts:
-                url = _format_service_url(route, self._received[host].report)
+                url = f"{route.mode}://{format_url_host(self._received[host].report.address)}:{route.port}"
                 yield _apply_finding(_replace(template, url=url), self._judge_on_hosts(port, [host], name=None))
         elif is_asked_for and not route.hosts:
             # The app asks for the port to be served, but there is no URL to show. An entry with an empty URL tells the
@@ -448,10 +448,6 @@ def _is_requested_by_labels(app_routes: AppRoutes, route: IngressRoute) -> bool:
 
     prefixes = tuple(f"HAPROXY_{other.index}_" for other in (*served, *refused))
     return not any(name.startswith(prefixes) for name in labels)
-
-
-def _format_service_url(route: IngressRoute, report: IngressReport) -> str:
-    return f"{route.mode}://{format_url_host(report.address)}:{route.port}"
 
 
 def _apply_finding(url: AppUrl, finding: _Finding) -> AppUrl:

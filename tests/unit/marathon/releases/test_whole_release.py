@@ -85,7 +85,7 @@ def test_a_good_release_stays_whole():
 @pytest.mark.parametrize("is_cancelled", [False, True])
 def test_a_new_app_with_a_volume_is_only_suspended(is_cancelled):
     site = Site()
-    site.marathon._options = replace(site.marathon.options, role="marathon", principal="marathon")
+    site.marathon.options = replace(site.marathon.options, role="marathon", principal="marathon")
     deployment = release(site, HUGE, DATABASE, policy=replace(POLICY, rolls_back=not is_cancelled))
     if is_cancelled:
         site.marathon.cancel(deployment.id)
