@@ -54,8 +54,8 @@ def find_ambiguities(cron: str) -> Iterator[ScheduleAmbiguity]:
     ambiguities = (
         _check_both_day_fields(line),
         _check_every_minute(line),
-        _check_uneven_minutes(line),
-        _check_uneven_hours(line),
+        _check_uneven_step(line, "minute", 60, "hour"),
+        _check_uneven_step(line, "hour", 24, "day"),
     )
     yield from (ambiguity for ambiguity in ambiguities if ambiguity)
 
@@ -105,29 +105,16 @@ def _check_every_minute(line: _CronLine) -> ScheduleAmbiguity | None:
     return ScheduleAmbiguity("runs 60 times in each hour that matches", f"write {once} for one run, or {always} for 60")
 
 
-def _check_uneven_minutes(line: _CronLine) -> ScheduleAmbiguity | None:
-    if uneven := _find_uneven_step(line.minute, 60):
-        step, minutes = uneven
-        meaning = f"does not run every {step} minutes, because the count starts again each hour"
-        return ScheduleAmbiguity(meaning, f"write {line._replace(minute=minutes)}, or use a step that divides 60")
-    return None
+def _check_uneven_step(line: _CronLine, field: str, period: int, period_name: str) -> ScheduleAmbiguity | None:
+    """Explain a field `*/N` where N does not divide `period`.
 
-
-def _check_uneven_hours(line: _CronLine) -> ScheduleAmbiguity | None:
-    if uneven := _find_uneven_step(line.hour, 24):
-        step, hours = uneven
-        meaning = f"does not run every {step} hours, because the count starts again each day"
-        return ScheduleAmbiguity(meaning, f"write {line._replace(hour=hours)}, or use a step that divides 24")
-    return None
-
-
-def _find_uneven_step(field: str, period: int) -> tuple[int, str] | None:
-    """Detect a field `*/N` where N does not divide `period`, and return N and the values that the field stands for.
-
-    For `*/25` with the period 60, the result is `(25, "0,25,50")`. The last gap, from 50 to the next 0, is shorter than
-    N. Returns None for any other field.
+    For example, the minute `*/25` stands for `0,25,50`. The last gap, from 50 to the next 0, is shorter than 25.
     """
-    match = re.fullmatch(r"\*/(\d+)", field)
+    match = re.fullmatch(r"\*/(\d+)", getattr(line, field))
     if match is None or period % int(match[1]) == 0:
         return None
-    return int(match[1]), ",".join(map(str, range(0, period, int(match[1]))))
+
+    step = int(match[1])
+    spelled_out = line._replace(**{field: ",".join(map(str, range(0, period, step)))})
+    meaning = f"does not run every {step} {field}s, because the count starts again each {period_name}"
+    return ScheduleAmbiguity(meaning, f"write {spelled_out}, or use a step that divides {period}")

@@ -90,7 +90,7 @@ class MarathonLeadership:
         if self.election is None:
             return self.own
         if self.election.leader and self.election.has_valid_lease:
-            return _format_address(self.election.leader)
+            return str(HostPort(self.election.leader.hostname or "", self.election.leader.port))
         return None
 
     async def wait_until_elected(self) -> None:
@@ -144,7 +144,3 @@ def _make_candidate_info(own_address: HostPort) -> MasterInfo:
         version=VERSION,
         address=Address(hostname=own_address.host, port=own_address.port),
     )
-
-
-def _format_address(info: MasterInfo) -> str:
-    return str(HostPort(info.hostname or "", info.port))

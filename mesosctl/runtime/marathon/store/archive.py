@@ -60,7 +60,7 @@ from mesosctl.runtime.marathon.store.records import (
     decode_value,
     encode_value,
 )
-from mesosctl.runtime.marathon.store.trees import Tables, assemble_tree, diff_trees, merge_changes
+from mesosctl.runtime.marathon.store.trees import Tables, assemble_tree, diff_trees, merge_changes, set_or_delete
 from mesosctl.shared.marathon_model import App, Group, ModelError, Pod, RunSpec
 from mesosctl.shared.marathon_model.group import find_group
 
@@ -177,9 +177,11 @@ class Archive:
                 case LastFailureChanged(app_id, failure):
                     self._record_last_failure(app_id, failure, values)
                 case HistoryChanged(app_id, history):
-                    self._record_history(app_id, history, values)
+                    set_or_delete(self._histories, app_id, history)
+                    values[f"{records.HISTORY}{app_id}"] = _encode_unless_none(history)
                 case SecretChanged(name, sealed):
-                    self._record_secret(name, sealed, values)
+                    set_or_delete(self.secrets, name, sealed)
+                    values[f"{records.SECRET}{name}"] = _encode_unless_none(sealed)
                 case JobChanged() | JobStateChanged() | JobsCurrent():
                     values |= self._jobs.record(change)
 
@@ -484,20 +486,6 @@ class Archive:
             # No failure is stored, so there is nothing to delete.
             return
         values[f"{records.FAILURE}{app_id}"] = _encode_unless_none(failure)
-
-    def _record_history(self, app_id: str, history: AppHistory | None, values: Values) -> None:
-        if history is None:
-            self._histories.pop(app_id, None)
-        else:
-            self._histories[app_id] = history
-        values[f"{records.HISTORY}{app_id}"] = _encode_unless_none(history)
-
-    def _record_secret(self, name: str, sealed: SealedSecret | None, values: Values) -> None:
-        if sealed is None:
-            self.secrets.pop(name, None)
-        else:
-            self.secrets[name] = sealed
-        values[f"{records.SECRET}{name}"] = _encode_unless_none(sealed)
 
     def _get_current_version(self, item: str) -> str | None:
         """Return the current version of the app or pod with this key, or None if it has been removed."""

@@ -36,19 +36,19 @@ class Tables:
 
     def undo(self, change: TreeChange) -> None:
         for id, (old, _) in change.apps.items():
-            _set_or_delete(self.apps, id, old)
+            set_or_delete(self.apps, id, old)
         for id, (old, _) in change.pods.items():
-            _set_or_delete(self.pods, id, old)
+            set_or_delete(self.pods, id, old)
         for id, (node, _) in change.groups.items():
-            _set_or_delete(self.groups, id, node)
+            set_or_delete(self.groups, id, node)
 
     def apply(self, change: TreeChange) -> None:
         for id, (_, new) in change.apps.items():
-            _set_or_delete(self.apps, id, new)
+            set_or_delete(self.apps, id, new)
         for id, (_, new) in change.pods.items():
-            _set_or_delete(self.pods, id, new)
+            set_or_delete(self.pods, id, new)
         for id, (_, node) in change.groups.items():
-            _set_or_delete(self.groups, id, node)
+            set_or_delete(self.groups, id, node)
 
 
 def diff_trees(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
@@ -94,30 +94,22 @@ def assemble_tree(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods
     for id, pod in pods.items():
         pods_by_group.setdefault(parent(id), {})[id] = pod
 
-    # Build the deepest groups first, because a group can only be built from finished subgroups.
     subgroups_by_group: dict[str, dict[str, Group]] = {}
-    for id in sorted((id for id in groups if id != ROOT), key=_depth, reverse=True):
-        subgroups_by_group.setdefault(parent(id), {})[id] = _make_group(
-            id, groups[id], apps_by_group, pods_by_group, subgroups_by_group
+
+    def make_group(id: str, node: GroupNode) -> Group:
+        return Group(
+            id=id,
+            apps=apps_by_group.get(id, {}),
+            pods=pods_by_group.get(id, {}),
+            groups=subgroups_by_group.get(id, {}),
+            dependencies=node.dependencies,
+            version=node.version,
         )
-    return _make_group(ROOT, groups.get(ROOT, GroupNode()), apps_by_group, pods_by_group, subgroups_by_group)
 
-
-def _make_group(
-    id: str,
-    node: GroupNode,
-    apps: Mapping[str, dict[str, App]],
-    pods: Mapping[str, dict[str, Pod]],
-    subgroups: Mapping[str, dict[str, Group]],
-) -> Group:
-    return Group(
-        id=id,
-        apps=apps.get(id, {}),
-        pods=pods.get(id, {}),
-        groups=subgroups.get(id, {}),
-        dependencies=node.dependencies,
-        version=node.version,
-    )
+    # Build the deepest groups first, because a group can only be built from finished subgroups.
+    for id in sorted((id for id in groups if id != ROOT), key=lambda id: id.count("/"), reverse=True):
+        subgroups_by_group.setdefault(parent(id), {})[id] = make_group(id, groups[id])
+    return make_group(ROOT, groups.get(ROOT, GroupNode()))
 
 
 def _pair_differing_groups(old: Group | None, new: Group | None) -> Iterator[tuple[Group | None, Group | None]]:
@@ -159,11 +151,7 @@ def _to_node(group: Group | None) -> GroupNode | None:
     return GroupNode(group.version, group.dependencies) if group else None
 
 
-def _depth(id: str) -> int:
-    return id.count("/")
-
-
-def _set_or_delete(table: dict[str, T], id: str, value: T | None) -> None:
+def set_or_delete(table: dict[str, T], id: str, value: T | None) -> None:
     if value is None:
         table.pop(id, None)
     else:
