@@ -60,17 +60,6 @@ class GroupForm(msgspec.Struct, frozen=True):
     version: str | None = None
 
 
-def parse_group(raw: object, *, base: str = ROOT, setup: Setup | None = None) -> Group:
-    """Return the new group that the JSON defines. A relative id is resolved against the group `base`.
-
-    Raise InvalidJson or ValidationError if the definition is wrong.
-    """
-    form = read(raw, GroupForm)
-    if form.id is None:
-        raise InvalidJson(Violation("/id", "error.path.missing"))
-    return _apply_form(Group(make_absolute(form.id, base)), form, setup or Setup())
-
-
 def parse_rollback_version(raw: object) -> str | None:
     """Return the version that an update rolls a group back to, or None if the update is not a rollback.
 

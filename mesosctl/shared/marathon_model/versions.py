@@ -55,16 +55,6 @@ def same_config(old: RunSpec, new: RunSpec) -> bool:
     return _normalize_config(old) == _normalize_config(new)
 
 
-def needs_restart(old: RunSpec, new: RunSpec) -> bool:
-    """Return whether the old instances must be replaced, because the definition changed or a restart was requested."""
-    return not same_config(old, new) or config_version(old) != config_version(new)
-
-
-def only_scales(old: RunSpec, new: RunSpec) -> bool:
-    """Return whether the number of instances changes, and nothing else."""
-    return old.instances != new.instances and not needs_restart(old, new)
-
-
 def _normalize_config(spec: RunSpec) -> RunSpec:
     """Return a copy for comparisons: without versions or instance count, and with its unordered lists sorted."""
     if isinstance(spec, Pod):

@@ -9,8 +9,8 @@ import pytest
 from mesosctl.runtime.marathon.core.deployments import plan
 from mesosctl.runtime.marathon.core.structs import Deployment
 from mesosctl.shared.marathon_model import Group, ValidationError, collect_apps, next_version, stamp_versions
-from mesosctl.shared.marathon_model.group_parser import parse_group
 from tests.helpers.runtime.marathon_core import World
+from tests.helpers.runtime.marathon_model import parse_group
 
 V1, V2 = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
 

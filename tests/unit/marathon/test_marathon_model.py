@@ -28,9 +28,9 @@ from mesosctl.shared.marathon_model import (
     validate_group,
 )
 from mesosctl.shared.marathon_model.admission import admit
-from mesosctl.shared.marathon_model.group_parser import parse_group, update_group
+from mesosctl.shared.marathon_model.group_parser import update_group
 from mesosctl.shared.marathon_model.validation import validate_app
-from mesosctl.shared.marathon_model.versions import needs_restart, only_scales
+from tests.helpers.runtime.marathon_model import needs_restart, only_scales, parse_group
 
 CASES = Path(__file__).parents[1] / "cases" / "marathon"
 DEFAULT = json.loads((CASES / "default.json").read_text())

@@ -36,11 +36,11 @@ from mesosctl.shared.marathon_model import (
     validate_group,
 )
 from mesosctl.shared.marathon_model.app import AppVersionInfo
-from mesosctl.shared.marathon_model.group_parser import parse_group, update_group
+from mesosctl.shared.marathon_model.group_parser import update_group
 from mesosctl.shared.marathon_model.validation import validate_app
 from mesosctl.shared.marathon_model.validation_pod import validate_pod
-from mesosctl.shared.marathon_model.versions import needs_restart, only_scales
 from tests.helpers.cases import limit_cases
+from tests.helpers.runtime.marathon_model import needs_restart, only_scales, parse_group
 
 NGINX: dict[str, Any] = {
     "id": "nginx",

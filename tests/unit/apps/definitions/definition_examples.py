@@ -11,8 +11,8 @@ from mesosctl.cli import root
 from mesosctl.cli.local.example import EXAMPLES
 from mesosctl.shared.marathon_model import Setup, find_unknown_fields, parse_app, parse_pod
 from mesosctl.shared.marathon_model.admission import admit
-from mesosctl.shared.marathon_model.group_parser import parse_group
 from mesosctl.shared.marathon_model.job_admission import admit_job
+from tests.helpers.runtime.marathon_model import parse_group
 
 SETUP = Setup(role="marathon", secrets=True, features=("gpu_resources",))
 APACHE_SETUP = Setup(role="marathon", apache_mesos=True)
