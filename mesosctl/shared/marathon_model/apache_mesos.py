@@ -23,7 +23,7 @@ from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.errors import Violation
 from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.ingress import compute_exposure, has_labels
-from mesosctl.shared.marathon_model.names import port_field, uses_names, vip_labels
+from mesosctl.shared.marathon_model.names import list_valid_vips, port_field, uses_names
 from mesosctl.shared.marathon_model.secrets import secret_uses
 
 
@@ -233,8 +233,7 @@ def _find_uses_of_dns_names(spec: RunSpec, cluster: ClusterFeatures) -> Iterable
     A definition without such labels may still mention one of the cluster's DNS names. In that case, the whole
     definition is affected.
     """
-    vips, _ = vip_labels(spec)
-    if vips:
+    if vips := list_valid_vips(spec):
         return dict.fromkeys(f"{port_field(spec, vip.port_index)}/labels" for vip in vips)
     return _WHOLE_DEFINITION if uses_names(spec) else ()
 

@@ -371,7 +371,7 @@ def _read_networks(form: AppForm) -> tuple[Network, ...] | None:
     return (msgspec.convert({"mode": mode, "name": name, "labels": labels}, Network),)
 
 
-def _infer_container_type(form: ContainerForm) -> str:
+def _infer_container_type(form: ContainerForm) -> EngineType:
     return form.type or ("DOCKER" if form.docker else "MESOS")
 
 
@@ -391,7 +391,7 @@ def _build_container(container: ContainerForm, form: AppForm) -> Container:
         )
 
     return Container(
-        "DOCKER" if _infer_container_type(container) == "DOCKER" else "MESOS",
+        _infer_container_type(container),
         docker=msgspec.convert(container.docker, Docker, from_attributes=True) if container.docker else None,
         appc=container.appc,
         volumes=_expand_volumes(container),

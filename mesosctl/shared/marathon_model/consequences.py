@@ -14,7 +14,7 @@ from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.ingress import INTERNAL, IngressFacts, IngressRoute, has_labels
-from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, names_of, ports_of, vip_labels
+from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, list_valid_vips, names_of, ports_of
 from mesosctl.shared.marathon_model.succession import find_own_routing, list_routes, match_ports, pair_routes
 from mesosctl.shared.marathon_model.versions import same_config
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes, shown_names
@@ -182,8 +182,7 @@ def _list_dns_names(spec: RunSpec) -> Iterator[str]:
 
 
 def _list_vips(spec: RunSpec) -> Iterator[str]:
-    valid_vips, _problems = vip_labels(spec)
-    return (f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in valid_vips)
+    return (f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in list_valid_vips(spec))
 
 
 def _find_changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:

@@ -56,10 +56,10 @@ class RefusedEdit(ModelError):
         return {"message": str(self)}
 
 
-class ValidationError(ModelError):
-    """A definition was parsed successfully, but some of its values are invalid."""
+class _FieldError(ModelError):
+    """An error in the fields of a definition. `summary` is the message of its response."""
 
-    status, code = 422, Code.INVALID
+    summary: str
 
     def __init__(self, *violations: Violation) -> None:
         super().__init__("; ".join(f"{violation.path}: {violation.text}" for violation in violations))
@@ -67,25 +67,21 @@ class ValidationError(ModelError):
 
     def body(self) -> dict[str, object]:
         """Return the body of the HTTP response, with the messages grouped by path."""
-        return {"message": "Object is not valid", "details": _group_by_path(self.violations)}
+        messages: dict[str, list[str]] = {}
+        for violation in self.violations:
+            messages.setdefault(violation.path, []).append(violation.text)
+
+        details = [{"path": path, "errors": errors} for path, errors in messages.items()]
+        return {"message": self.summary, "details": details}
 
 
-class InvalidJson(ModelError):
+class ValidationError(_FieldError):
+    """A definition was parsed successfully, but some of its values are invalid."""
+
+    status, code, summary = 422, Code.INVALID, "Object is not valid"
+
+
+class InvalidJson(_FieldError):
     """The JSON cannot be parsed as a definition, because a field is missing or has the wrong type."""
 
-    status, code = 400, Code.UNREADABLE
-
-    def __init__(self, *details: Violation) -> None:
-        super().__init__("; ".join(f"{detail.path}: {detail.text}" for detail in details))
-        self.violations = details
-
-    def body(self) -> dict[str, object]:
-        """Return the body of the HTTP response, with the messages grouped by path."""
-        return {"message": "Invalid JSON", "details": _group_by_path(self.violations)}
-
-
-def _group_by_path(violations: tuple[Violation, ...]) -> list[dict[str, object]]:
-    messages: dict[str, list[str]] = {}
-    for violation in violations:
-        messages.setdefault(violation.path, []).append(violation.text)
-    return [{"path": path, "errors": errors} for path, errors in messages.items()]
+    status, code, summary = 400, Code.UNREADABLE, "Invalid JSON"

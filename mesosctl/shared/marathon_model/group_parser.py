@@ -179,9 +179,7 @@ def _parse_subgroup(group: Group, raw: object, setup: Setup) -> Group:
 
     id = make_absolute(form.id, group.id)
     if parent(id) != group.id:
-        raise ValidationError(
-            Violation("/id", f"identifier {id} is not child of {group.id}. Hint: use relative paths.")
-        )
+        raise ValidationError(_make_not_child_violation(id, group))
     return _apply_form(group.groups.get(id) or Group(id), form, setup)
 
 

@@ -250,9 +250,8 @@ def vip_labels(spec: RunSpec) -> tuple[list[VipLabel], list[str]]:
     return vips, messages
 
 
-def _list_valid_vips(spec: RunSpec) -> list[VipLabel]:
-    vips, _messages = vip_labels(spec)
-    return vips
+def list_valid_vips(spec: RunSpec) -> list[VipLabel]:
+    return [vip for vip in _parse_vip_labels(spec) if isinstance(vip, VipLabel)]
 
 
 def uses_names(spec: RunSpec) -> bool:
@@ -260,7 +259,7 @@ def uses_names(spec: RunSpec) -> bool:
 
     That is the case if it has a VIP, or if it mentions such a DNS name, for example in its command or environment.
     """
-    vips = _list_valid_vips(spec)
+    vips = list_valid_vips(spec)
     fields = msgspec.to_builtins(spec)
     # Skip the fields that hold ids and host names, which may happen to look like the cluster's DNS names.
     for unrelated in ("id", "dependencies", "constraints", "scheduling"):
@@ -305,8 +304,8 @@ def find_foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str],
     allowed. For example, the app `/shop/db` may write its VIP as `shopdb`, because that gives the same name as
     `/shop/db`.
     """
-    old_names = {vip.name for vip in _list_valid_vips(old)} if old else set()
-    for vip in _list_valid_vips(new):
+    old_names = {vip.name for vip in list_valid_vips(old)} if old else set()
+    for vip in list_valid_vips(new):
         if vip.name not in old_names and not is_own(vip.path) and vip.name != new.id.replace("/", ""):
             yield vip
 
@@ -320,7 +319,7 @@ def collect_name_claims(spec: RunSpec) -> set[NameClaim]:
     dns_claims = {NameClaim(f"{name}.{DOMAIN}", spec.id, (spec.id,)) for name in names_of(spec)}
 
     vip_claims: set[NameClaim] = set()
-    for vip in _list_valid_vips(spec):
+    for vip in list_valid_vips(spec):
         is_foreign = vip.path != top_group and not is_below(top_group, vip.path)
         sharing = (parent(spec.id), vip.path)
         vip_claims.add(NameClaim(f"{vip.name}.{VIP_DOMAIN}", spec.id, sharing, is_foreign))

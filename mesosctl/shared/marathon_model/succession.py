@@ -11,7 +11,7 @@ from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState, fin
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.ingress import INTERNAL, IngressRoute, compute_exposure
-from mesosctl.shared.marathon_model.names import ports_of, vip_labels
+from mesosctl.shared.marathon_model.names import list_valid_vips, ports_of
 
 
 class Routing(NamedTuple):
@@ -69,7 +69,7 @@ def _collect_addresses(spec: RunSpec) -> list[set[object]]:
     addresses: list[set[object]] = [set() for _ in ports_of(spec)]
     for route in list_routes(spec):
         addresses[route.index].update(replace(route, port=None).claims)
-    for vip in vip_labels(spec)[0]:
+    for vip in list_valid_vips(spec):
         addresses[vip.port_index].add((vip.name, vip.port))
     return addresses
 

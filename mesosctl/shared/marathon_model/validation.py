@@ -89,7 +89,7 @@ def validate_app(app: App, *, features: Collection[str] = ()) -> list[Violation]
         *id_violations(app.id),
         *range_violations(app, _MINIMA),
         *_validate_command(app),
-        *_validate_environment(app),
+        *environment_violations(app.env, "/env"),
         *_validate_placement(app),
         *_validate_strategies(app),
         *_validate_mesos_check(app),
@@ -147,9 +147,9 @@ def _validate_command(app: App) -> Iterator[Violation]:
         yield Violation("/executor", "must be empty, //cmd or a path")
 
 
-def _validate_environment(app: App) -> Iterator[Violation]:
-    if "" in app.env:
-        yield Violation("/env()", "must not be empty")
+def environment_violations(names: Collection[str], path: str) -> Iterator[Violation]:
+    if "" in names:
+        yield Violation(f"{path}()", "must not be empty")
 
 
 def limit_violations(limits: ResourceLimits | None, cpus: float, mem: float, path: str) -> Iterator[Violation]:
@@ -307,8 +307,7 @@ def _validate_health_check(app: App, check: AppHealthCheck, path: str) -> Iterat
             yield Violation(f"{path}/command", "must not be empty")
         return
 
-    if check.port is not None and not 0 <= check.port <= 65535:
-        yield Violation(f"{path}/port", "must be between 0 and 65535")
+    yield from port_violation(check.port, f"{path}/port")
     lacks_port = check.portIndex is None and check.port is None
     has_unknown_index = check.portIndex is not None and check.portIndex not in range(len(app.ports))
     if lacks_port or has_unknown_index:
@@ -371,8 +370,7 @@ def container_violations(app: App) -> Iterator[Violation]:
         for i, volume in enumerate(app.container.volumes):
             yield from _validate_volume(volume, f"/container/volumes({i})")
         paths = [volume.containerPath for volume in app.container.volumes]
-        if len(set(paths)) < len(paths):
-            yield Violation("/container/volumes", "each containerPath may be used only once")
+        yield from duplicate_violations(paths, "/container/volumes", "each containerPath may be used only once")
 
         if app.container.type == "DOCKER" and sum(network.mode == "container" for network in app.networks) > 1:
             yield Violation("/", "may only specify a single container network when using the Docker container engine")
@@ -392,8 +390,7 @@ def network_violations(networks: tuple[Network, ...], path: str) -> Iterator[Vio
         yield Violation(path, f"there may be only one network of mode {networks[0].mode}")
 
     names = [network.name for network in networks if network.name is not None]
-    if len(set(names)) < len(names):
-        yield Violation(path, "each network may be joined only once")
+    yield from duplicate_violations(names, path, "each network may be joined only once")
 
     for i, network in enumerate(networks):
         if network.mode == "container" and not network.name:
@@ -483,11 +480,13 @@ def _advise_volume_name(container_path: str) -> str:
 def _validate_port_definitions(ports: tuple[PortDefinition, ...]) -> Iterator[Violation]:
     for i, port in enumerate(ports):
         yield from port_violation(port.port, f"/portDefinitions({i})/port")
-        yield from _validate_port_name(port.name, f"/portDefinitions({i})/name")
-    yield from _validate_unique(
+        yield from name_violations(port.name, f"/portDefinitions({i})/name")
+    yield from duplicate_violations(
         [port.name for port in ports if port.name], "/portDefinitions", "Port names must be unique."
     )
-    yield from _validate_unique([port.port for port in ports if port.port], "/portDefinitions", "Ports must be unique.")
+    yield from duplicate_violations(
+        [port.port for port in ports if port.port], "/portDefinitions", "Ports must be unique."
+    )
 
 
 def _validate_port_mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> Iterator[Violation]:
@@ -497,24 +496,24 @@ def _validate_port_mappings(ports: tuple[PortMapping, ...], networks: tuple[Netw
         path = f"/container/portMappings({i})"
         for name in ("containerPort", "hostPort", "servicePort"):
             yield from port_violation(getattr(port, name), f"{path}/{name}")
-        yield from _validate_port_name(port.name, f"{path}/name")
+        yield from name_violations(port.name, f"{path}/name")
         if unknown_networks := [name for name in port.networkNames if name not in network_names]:
             yield Violation(f"{path}/networkNames", f"there is no network {unknown_networks[0]} in networks")
         if port.hostPort is not None and len(network_names) > 1 and len(port.networkNames) != 1:
             yield Violation(f"{path}/hostPort", "must be empty, or networkNames must name the one network it is for")
 
     names = [port.name for port in ports if port.name]
-    yield from _validate_unique(names, "/container/portMappings", "Port names must be unique.")
+    yield from duplicate_violations(names, "/container/portMappings", "Port names must be unique.")
     fixed_host_ports = [(port.hostPort, port.protocol) for port in ports if port.hostPort]
-    yield from _validate_unique(fixed_host_ports, "/container/portMappings", "Host ports must be unique.")
+    yield from duplicate_violations(fixed_host_ports, "/container/portMappings", "Host ports must be unique.")
 
 
-def _validate_port_name(name: str | None, path: str) -> Iterator[Violation]:
+def name_violations(name: str | None, path: str) -> Iterator[Violation]:
     if name is not None and not NAME.fullmatch(name):
         yield Violation(path, f"must fully match regular expression '^{NAME.pattern}$'")
 
 
-def _validate_unique(items: Sequence[Hashable], path: str, message: str) -> Iterator[Violation]:
+def duplicate_violations(items: Sequence[Hashable], path: str, message: str) -> Iterator[Violation]:
     if len(set(items)) < len(items):
         yield Violation(path, message)
 

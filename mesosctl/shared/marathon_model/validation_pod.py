@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from mesosctl.shared.marathon_model.app import EnvSecret
 from mesosctl.shared.marathon_model.errors import Violation
 from mesosctl.shared.marathon_model.field_table import REGISTRY_CREDENTIALS
 from mesosctl.shared.marathon_model.pod import Pod, PodContainer, PodEndpoint, PodHealthCheck, PodVolume
@@ -19,9 +18,12 @@ from mesosctl.shared.marathon_model.validation import (
     check_host_violations,
     command_violations,
     constraint_violations,
+    duplicate_violations,
+    environment_violations,
     fetch_violations,
     id_violations,
     limit_violations,
+    name_violations,
     network_violations,
     persistent_violations,
     port_violation,
@@ -44,7 +46,7 @@ def validate_pod(pod: Pod, *, features: Collection[str] = ()) -> list[Violation]
     """
     violations = [
         *_validate_id(pod),
-        *_validate_environment(pod.environment, "/environment"),
+        *environment_violations(pod.environment, "/environment"),
         *_validate_uniqueness(pod),
         *_validate_scheduling(pod),
         *_validate_residency(pod),
@@ -87,21 +89,15 @@ def _validate_uniqueness(pod: Pod) -> Iterator[Violation]:
     if not pod.containers:
         yield Violation("/containers", "must not be empty")
 
-    names_by_path = {
-        "/containers": [container.name for container in pod.containers],
-        "/volumes": [volume.name for volume in pod.volumes],
-    }
-    for path, names in names_by_path.items():
-        if len(set(names)) < len(names):
-            yield Violation(path, "each name may be used only once")
+    message = "each name may be used only once"
+    yield from duplicate_violations([container.name for container in pod.containers], "/containers", message)
+    yield from duplicate_violations([volume.name for volume in pod.volumes], "/volumes", message)
 
-    endpoints = [endpoint for container in pod.containers for endpoint in container.endpoints]
-    if len({endpoint.name for endpoint in endpoints}) < len(endpoints):
-        yield Violation("/containers", "each endpoint name may be used only once in a pod")
+    names = [endpoint.name for endpoint in pod.endpoints]
+    yield from duplicate_violations(names, "/containers", "each endpoint name may be used only once in a pod")
     for name in ("hostPort", "containerPort"):
-        ports = [port for endpoint in endpoints if (port := getattr(endpoint, name))]
-        if len(set(ports)) < len(ports):
-            yield Violation("/containers", f"each {name} may be used only once in a pod")
+        ports = [port for endpoint in pod.endpoints if (port := getattr(endpoint, name))]
+        yield from duplicate_violations(ports, "/containers", f"each {name} may be used only once in a pod")
 
 
 def _validate_scheduling(pod: Pod) -> Iterator[Violation]:
@@ -120,14 +116,8 @@ def _validate_scheduling(pod: Pod) -> Iterator[Violation]:
     yield from unreachable_violations(scheduling.unreachableStrategy, "/scheduling/unreachableStrategy")
 
 
-def _validate_environment(variables: dict[str, str | EnvSecret], path: str) -> Iterator[Violation]:
-    if "" in variables:
-        yield Violation(f"{path}()", "must not be empty")
-
-
 def _validate_volume(volume: PodVolume, path: str) -> Iterator[Violation]:
-    if not NAME.fullmatch(volume.name):
-        yield Violation(f"{path}/name", f"must fully match regular expression '^{NAME.pattern}$'")
+    yield from name_violations(volume.name, f"{path}/name")
     if volume.host is not None and volume.persistent is not None:
         yield Violation(path, "only one of host and persistent may be given")
     if volume.host == "":
@@ -145,7 +135,7 @@ def _validate_container(pod: Pod, container: PodContainer, path: str) -> Iterato
     )
     requested = container.resources
     yield from limit_violations(container.resourceLimits, requested.cpus, requested.mem, f"{path}/resourceLimits")
-    yield from _validate_environment(container.environment, f"{path}/environment")
+    yield from environment_violations(container.environment, f"{path}/environment")
     yield from fetch_violations(container.artifacts, f"{path}/artifacts")
 
     if container.exec is not None:
@@ -178,8 +168,7 @@ def _validate_volume_mounts(pod: Pod, container: PodContainer, path: str) -> Ite
 
 def _validate_endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]:
     """Yield the violations of one endpoint. Which ports it must have depends on the mode of the pod's network."""
-    if not NAME.fullmatch(endpoint.name):
-        yield Violation(f"{path}/name", f"must fully match regular expression '^{NAME.pattern}$'")
+    yield from name_violations(endpoint.name, f"{path}/name")
     yield from port_violation(endpoint.containerPort, f"{path}/containerPort")
     yield from port_violation(endpoint.hostPort, f"{path}/hostPort")
 

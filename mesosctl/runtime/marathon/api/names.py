@@ -37,6 +37,7 @@ from mesosctl.shared.marathon_model.names import (
     VipRoute,
     collect_name_claims,
     find_lost_names,
+    list_valid_vips,
     make_dns_label,
     names_of,
     ports_of,
@@ -266,7 +267,7 @@ def _build_named_app(
     versions = {instance.app.version: instance.app for instance in staying_instances} | {spec.version: spec}
     vips: dict[tuple[str, int], VipRoute] = {}
     for _, version in sorted(versions.items(), reverse=True):
-        for vip in vip_labels(version)[0]:
+        for vip in list_valid_vips(version):
             name = f"{vip.name}.{VIP_DOMAIN}"
             is_own = name not in lost_to and spec.id in claimants.setdefault(name, {spec.id})
             if is_own and (vip.name, vip.port) not in vips:
@@ -324,8 +325,7 @@ def _find_upstreams(marathon: Marathon, instances: list[Instance], name: str, po
     are read from each instance's own version.
     """
     for instance in instances:
-        vips, _problems = vip_labels(instance.app)
-        for vip in vips:
+        for vip in list_valid_vips(instance.app):
             if (vip.name, vip.port) != (name, port):
                 continue
             address = _find_port_address(instance, vip.port_index)

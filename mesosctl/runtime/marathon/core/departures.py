@@ -26,7 +26,7 @@ from mesosctl.shared.marathon_model.answers.balancers import (
     StopNotice,
 )
 from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
-from mesosctl.shared.marathon_model.names import ports_of, vip_labels
+from mesosctl.shared.marathon_model.names import list_valid_vips, ports_of
 from mesosctl.shared.marathon_model.succession import list_routes
 
 NOTICE_SECONDS = 2.0
@@ -203,7 +203,7 @@ class Departures:
         # A new leader does not know yet which balancers exist, so it believes the app's labels.
         is_taking_over = self._clock.monotonic() < self._takeover_ends
         expects_ingress = is_taking_over and isinstance(app, App) and has_labels(app)
-        expects_names = is_taking_over and _has_vips(app)
+        expects_names = is_taking_over and list_valid_vips(app)
 
         kinds = []
         if (expects_ingress or self.balancers[BalancerKind.INGRESS].are_present) and list_routes(app):
@@ -217,7 +217,7 @@ class Departures:
         own_routes = filter(self._is_own_route, list_routes(app))
         if isinstance(app, App) and any(is_known_to_listen(app, route) for route in own_routes):
             yield BalancerKind.INGRESS
-        if _has_vips(app):
+        if list_valid_vips(app):
             yield BalancerKind.NAMES
 
     def _can_all_confirm(self, app: RunSpec, kinds: list[BalancerKind]) -> bool:
@@ -237,11 +237,6 @@ def _summarize(balancers: Balancers) -> _Progress:
         serial=min((balancer.serial for balancer in awaited), default=math.inf),
         busy={serial for balancer in awaited for serial in balancer.busy},
     )
-
-
-def _has_vips(app: RunSpec) -> bool:
-    vips, _problems = vip_labels(app)
-    return bool(vips)
 
 
 def _list_ports(instance: Instance) -> tuple[int, ...]:

@@ -32,7 +32,7 @@ from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.declared_times import compute_start_seconds
 from mesosctl.shared.marathon_model.ingress import IngressRoute
-from mesosctl.shared.marathon_model.names import describe_port, ports_of, vip_labels
+from mesosctl.shared.marathon_model.names import describe_port, list_valid_vips, ports_of
 from mesosctl.shared.marathon_model.succession import list_port_identities, list_routes, match_ports
 
 SINGLE_PROBE_SECONDS = 10.0
@@ -285,8 +285,7 @@ class PortChecks:
         """Return the indexes of the app's ports that have a VIP, or none if this cluster provides no VIPs."""
         if not self._has_service_discovery():
             return []
-        vips, _errors = vip_labels(spec)
-        return sorted({vip.port_index for vip in vips if vip.port_index < _MAX_PROBED_PORTS})
+        return sorted({vip.port_index for vip in list_valid_vips(spec) if vip.port_index < _MAX_PROBED_PORTS})
 
     def _seconds_running(self, instance: Instance) -> float:
         return max(0.0, self._clock.now() - instance.since)

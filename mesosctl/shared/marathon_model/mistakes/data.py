@@ -18,7 +18,7 @@ from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.group import Group, RunSpec, collect_run_specs
 from mesosctl.shared.marathon_model.ingress import has_labels
 from mesosctl.shared.marathon_model.mistakes.notice import Notice
-from mesosctl.shared.marathon_model.names import vip_labels
+from mesosctl.shared.marathon_model.names import list_valid_vips
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, SUSPENDED
 from mesosctl.shared.marathon_model.succession import list_routes
 
@@ -121,5 +121,4 @@ class SharedData:
 
 def _list_vips(spec: RunSpec) -> list[str]:
     """Return the VIPs of an app or a pod, each as `name:port`."""
-    valid_vips, _error_messages = vip_labels(spec)
-    return [f"{vip.name}:{vip.port}" for vip in valid_vips]
+    return [f"{vip.name}:{vip.port}" for vip in list_valid_vips(spec)]
