@@ -91,18 +91,12 @@ class _Entity(msgspec.Struct, frozen=True):
 
     def matches(self, value: str | None) -> bool:
         """Check whether the rule applies to this value. The value None matches only the types ANY and NONE."""
-        return self.values is None or (value is not None and self._lists_value(value))
-
-    def allows(self, value: str | None) -> bool:
-        return not self.denies and self.matches(value)
-
-    def _lists_value(self, value: str) -> bool:
-        """Check whether the value is listed, either itself or through a pattern such as `a/%`."""
-        values = self.values or frozenset()
-        if value in values:
+        if self.values is None or value in self.values:
             return True
+
         # `pattern[:-1]` is the pattern without its `%`.
-        return any(pattern.endswith(_SUBROLES_SUFFIX) and value.startswith(pattern[:-1]) for pattern in values)
+        prefixes = (pattern[:-1] for pattern in self.values if pattern.endswith(_SUBROLES_SUFFIX))
+        return value is not None and any(map(value.startswith, prefixes))
 
 
 class Acls(msgspec.Struct, frozen=True):
@@ -127,7 +121,7 @@ class Acls(msgspec.Struct, frozen=True):
         """Return whether the first matching rule allows an action, or None if no rule matches."""
         for principals, objects in self.rules.get(action, ()):
             if principals.matches(principal) and objects.matches(value):
-                return principals.allows(principal) and objects.allows(value)
+                return not (principals.denies or objects.denies)
         return None
 
 
