@@ -56,7 +56,6 @@ class NeededImages:
             if self._marathon.history.get_history(spec.id).images:
                 for pin in self._marathon.images.list_needed(spec):
                     needed |= {pin.image.id, pin.image.fingerprint}
-        # Add the images of the jobs. Internally, each job has an app definition.
         needed.update(*map(_list_images, self._marathon.jobs.apps))
         # During a deployment, instances of older versions may still be running. Their images are needed too, because
         # cancelling the deployment returns to those versions.

@@ -69,7 +69,6 @@ def compute_consequences(
         ports=compare(lambda definition: _list_service_ports(definition, ingress)) if ingress else GainedAndLost(),
         names=compare(_list_dns_names) if services.has_names else GainedAndLost(),
         vips=compare(_list_vips) if services.has_names else GainedAndLost(),
-        # `defined_sizes` maps each persistent volume's name to its size, so this compares the volumes' names.
         volumes=compare(defined_sizes),
         changed_volumes=tuple(_find_changed_volumes(before, after)) if before and after else (),
         notes=tuple(_list_notes(before, spec, ingress)) if starts_version else (),

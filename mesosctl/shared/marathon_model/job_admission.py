@@ -54,7 +54,6 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
 
     violations = [*_find_unknown_fields(raw, msgspec.to_builtins(job), path=""), *_check_job_rules(job)]
 
-    # Check the equivalent app.
     app_json = make_app_form(job)
     parse = partial(parse_app, app_json, network_name=setup.network_name)
     try:

@@ -538,7 +538,6 @@ def validate_group(
         old = collect_run_specs(before)
         for id, spec in collect_run_specs(root).items():
             is_changed = id in old and spec is not old[id]
-            # A "resident" app or pod has persistent volumes.
             if is_changed and old[id].resident:
                 violations.extend(volume_violations(old[id], spec, get_volume_sizes(old[id])))
     return violations

@@ -30,11 +30,7 @@ class DeploymentRoutes(Endpoint):
         ]
 
     async def list(self, request: web.Request) -> web.Response:
-        """Respond with all running deployments.
-
-        Concurrent requests share one response, which is built by calling `view`. With `LazyList`, each deployment is
-        rendered only when the encoder reaches it.
-        """
+        """Respond with all running deployments."""
 
         def view() -> object:
             marathon = self._context.marathon

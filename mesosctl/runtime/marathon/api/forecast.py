@@ -114,7 +114,6 @@ def _check_reservations(
     # The unreserved resources of each agent, by the agent's id.
     unreserved = {agent_id: offer.pool for agent_id, offer in offers.items()}
     for instance in running:
-        # An instance's `site` is the agent and the reservation that hold its volumes.
         if (site := instance.site) and (offer := offers.get(site.agent.id)):
             # Resources that are reserved for the instance, but that its task does not use.
             unused_reservation = offer.reserved.get(site.reservation.id, ())

@@ -179,8 +179,6 @@ class NameRoutes(Endpoint):
                 request, {"apps": self.compute_app_names(only_id), "attached": marathon.has_names}
             )
 
-        # Record that a host's DNS service is polling. `marathon.has_names` stays true as long as such requests keep
-        # coming.
         marathon.note_names(read_polling_host(request))
         if self._watching is None or self._watching.done():
             self._refresh_table()

@@ -86,7 +86,6 @@ class Proxy:
         The key is the request's timeout object, and the value is the address of the leader to which the request was
         sent.
         """
-        # `leadership` calls this callback whenever the leader may have changed.
         leadership.follow = self._on_leader_change
 
     async def __aenter__(self) -> Self:

@@ -30,11 +30,7 @@ class Queue(Endpoint):
         return [web.get("/v2/queue", self.list), web.delete("/v2/queue/{path:.+}", self.reset)]
 
     async def list(self, request: web.Request) -> web.Response:
-        """Respond with the queue. `?embed=lastUnusedOffers` and `?embed=diagnosis` add these fields to each item.
-
-        Concurrent requests share one response, which is built by calling `view`. With `LazyList`, each item is rendered
-        only when the encoder reaches it.
-        """
+        """Respond with the queue. `?embed=lastUnusedOffers` and `?embed=diagnosis` add these fields to each item."""
         embed = request.query.getall("embed", [])
 
         def view() -> object:
@@ -60,7 +56,6 @@ class Queue(Endpoint):
             raise web.HTTPNotFound
 
         id = make_absolute(id)
-        # Refuse the request unless the caller may change this app.
         require_own(request, [id])
         marathon = self._context.marathon
         if not any(item.app.id == id for item in marathon.queue()):

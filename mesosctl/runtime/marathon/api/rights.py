@@ -216,7 +216,6 @@ def require_own(request: web.Request, ids: Collection[str]) -> None:
     login = get_non_admin_login(request)
     if not login:
         return
-    # `covers` tells whether an id is in one of the login's own groups.
     foreign_ids = [id for id in ids if login.kind != "deploy" or not login.covers(id)]
     if foreign_ids:
         own_groups = " or ".join(login.groups)

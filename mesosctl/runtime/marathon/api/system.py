@@ -283,7 +283,6 @@ def _add_workload_metrics(exposition: Exposition, core: Marathon) -> None:
             )
         alert_metrics.add_conditions(exposition, alert_metrics.find_app_conditions(diagnosis), **labels)
         alert_metrics.add_conditions(exposition, alert_metrics.find_url_conditions(diagnosis.urls), **labels)
-        # Add an alert if ordering a TLS certificate for one of the app's host names has failed.
         if app := core.apps.get(diagnosis.id):
             alert_metrics.add_conditions(
                 exposition,

@@ -57,8 +57,6 @@ class Tasks(Endpoint):
         statuses = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
         conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in statuses))
 
-        # Concurrent requests share one response, so `view` may be called only after a delay. `view` must therefore read
-        # Marathon's state itself. With `LazyList`, each task is rendered only when the encoder reaches it.
         def view() -> object:
             marathon = self._context.marathon
             instances = [

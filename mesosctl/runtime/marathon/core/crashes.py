@@ -139,7 +139,6 @@ class Crashes:
             lasted=seconds_run,
             configuration=configuration,
             exceeded_mem=_find_exceeded_mem_limit(instance.app, task),
-            # Whether the series has had several kinds of crash, and whether this crash differs from the previous one.
             is_mixed=previous is not None and (previous.is_mixed or previous.kind is not kind),
             is_new_cause=previous is not None and (previous.kind, previous.exit_status) != (kind, exit_status),
         )

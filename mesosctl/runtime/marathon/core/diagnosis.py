@@ -194,7 +194,6 @@ class Diagnoser:
             and any(map(self._assessor.is_within_declared_time, instances)),
         )
 
-        # A symptom is something that is wrong with the app, together with how long it has lasted.
         symptoms = self._symptoms.measure(
             app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected
         )

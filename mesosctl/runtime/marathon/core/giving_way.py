@@ -68,7 +68,6 @@ class GivingWay:
         """
         app = desired.app
         is_rolling_upgrade = desired.replace
-        # A resident app has persistent volumes.
         if not is_rolling_upgrade or app.resident or desired.keeps_running:
             return None
         waiting = self._instances.next_waiting(app.id)
@@ -150,7 +149,6 @@ class GivingWay:
             return ()
         # If exactly enough instances serve, only an instance that does not serve can be spared.
         dispensable = not_serving if serving_count == needed_count else old
-        # `select` returns the instances in the order in which they should be killed.
         return select(desired.app, dispensable, _MAX_CANDIDATES, assess=self._health.assess)
 
     def _has_crashed(self, app: RunSpec) -> bool:

@@ -86,7 +86,6 @@ def _is_unparked(old: RunSpec, new: RunSpec) -> bool:
 
 def make_finish_events(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
     """Return an event for each app of a deployment that has succeeded, with the time that the deployment took."""
-    # A deployment's version is the timestamp of its start.
     message = f"deployment finished after {format_duration(max(now - parse_version(deployment.version), 1))}"
     event = _make_event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)

@@ -89,8 +89,6 @@ class HostReachability:
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a connection to an agent's port, and pass it to the waiting callbacks."""
-        # `Probe` also serves for the health checks of tasks. `_connect` has put the agent's id into its `task_id`
-        # field.
         agent_id = probe.task_id
         if result.connected:
             self._open.add(agent_id)

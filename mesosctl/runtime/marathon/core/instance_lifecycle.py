@@ -613,7 +613,6 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
             if condition is Condition.RUNNING and task.started_at is None:
                 task = _replace(task, started_at=status.timestamp or now)
         tasks.append(task)
-    # An instance keeps its first task in `task`. A pod's further tasks are in `others`.
     return _replace(instance, task=tasks[0], others=tuple(tasks[1:]))
 
 

@@ -457,7 +457,6 @@ class Marathon:
 
     def diagnose(self, app: RunSpec) -> Diagnosis:
         """Return the status of an app or a pod, together with the cause of that status."""
-        # `turn` tells which deployment is changing the app, and what the app waits for in that deployment.
         turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
         diagnosis = self._diagnoser.diagnose(app, turn=turn, connected=self.has_master, urls=urls)
         record = self.release_records.get(app.id)
@@ -899,8 +898,6 @@ class Marathon:
             if desired.remove:
                 self._lifecycle.stop(instance)
             else:
-                # `suspend` kills the task. An instance with volumes is kept, so that it can be resumed later. Any other
-                # instance is removed.
                 self._lifecycle.suspend(instance)
         self._add_instances(desired, min(launch_count, batch_size))
 

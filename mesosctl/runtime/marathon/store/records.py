@@ -101,24 +101,19 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
     app: tuple[str, str] = field(name="app")
     since: float = field(name="since")
-    """When `condition` last changed."""
     condition: Condition = field(name="condition")
     goal: Goal = field(name="goal")
     incarnation: int = field(name="incarnation")
-    """Identifies the current or awaited task: 1 for the instance's first task, 2 for its second, and so on."""
     agent: TaskAgent | None = field(name="agent", default=None)
     task: InstanceTask | None = field(name="task", default=None)
     created: float = field(name="created", default=0.0)
     others: tuple[InstanceTask, ...] = field(name="others", default=())
-    """The tasks of a pod's second and later containers."""
     reservation: Reservation | None = field(name="reservation", default=None)
     pod: bool = field(name="pod", default=False)
     crashes: CrashSeries | None = field(name="crashes", default=None)
     hold: Hold | None = field(name="hold", default=None)
-    """Set while the instance is kept stopped, so that a client can read or write the instance's volumes."""
     move: Relocation | None = field(name="move", default=None)
     spare: ReservationSite | None = field(name="spare", default=None)
-    """The second reservation of an instance that is moving to another agent."""
     hostname: str | None = field(name="hostname", default=None)
 
 
