@@ -2,7 +2,7 @@
 
 A container's group is `CGROUPS_ROOT/AGENT/CONTAINER` in the hierarchy of each controller. AGENT is a hash of the
 agent's work directory, so that two agents on one host leave each other's containers alone. A nested container's group
-lies inside its parent's group (see `group_name`).
+lies inside its parent's group.
 
 With the flag `--enforce_container_cpus`, new groups are created as `SLICE/AGENT-CONTAINER` instead. SLICE is a systemd
 slice that also holds Docker's containers (see `task_slice.py`), and is called "the slice" here.
@@ -16,7 +16,7 @@ from __future__ import annotations
 import errno
 import os
 import signal
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -82,15 +82,6 @@ def find_tracking_hierarchy(below: str) -> Hierarchy | None:
     v2_mount_points = (Path(line.split()[4]) for line in mountinfo.splitlines() if " - cgroup2 " in line)
     fallback = next((Hierarchy(path, 2) for path in v2_mount_points if path.is_relative_to(below)), None)
     return parse_hierarchies(mountinfo, below).get("freezer", fallback)
-
-
-def group_name(ids: Sequence[str]) -> str:
-    """Return the name of a container's group.
-
-    `ids` has the ids of the container's parents, outermost first, and then its own id. For example, `("a", "b")` gives
-    `a/nested-b`.
-    """
-    return f"/{NESTED}".join(ids)
 
 
 def _read_pids(procs: TreeEntry) -> list[int]:

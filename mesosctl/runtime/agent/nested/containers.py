@@ -59,6 +59,7 @@ from mesosctl.runtime.process.task_process import command_line, with_environment
 from mesosctl.runtime.process.user import build_user_arguments, user_variables
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, TTYInfo
+from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
 log = logging.getLogger(__name__)
@@ -69,15 +70,18 @@ _KILL_TRIES = 100
 """How many times the agent tries to kill a container's remaining processes, which may be stuck in the kernel."""
 
 
-class NotFoundError(Exception):
+class NotFoundError(Refusal):
     """There is no such container."""
 
     def __init__(self, container_id: ContainerID) -> None:
-        super().__init__(f"Container {name_of(container_id)} cannot be found")
+        super().__init__(404, f"Container {name_of(container_id)} cannot be found")
 
 
-class RunningError(Exception):
+class RunningError(Refusal):
     """The container has not ended yet."""
+
+    def __init__(self) -> None:
+        super().__init__(500, "Nested container has not terminated yet")
 
 
 @dataclass(frozen=True)
@@ -359,7 +363,7 @@ class NestedContainers:
     def remove(self, container_id: ContainerID) -> None:
         """Forget a container that has ended. Raises NotFoundError and RunningError."""
         if not self.find(container_id).ended.done():
-            raise RunningError("Nested container has not terminated yet")
+            raise RunningError
         name = name_of(container_id)
         for forgotten_name in [name, *self._list_names_within(name)]:
             self._forget(forgotten_name)
@@ -528,15 +532,14 @@ class NestedContainers:
 
     def _spawn_attached(self, spawn: Callable[[int, int, int], int], switchboard: Switchboard) -> int:
         """Start a process whose input and output go through the switchboard, and return its pid."""
-        container_descriptors = switchboard.ends
         try:
-            pid = spawn(container_descriptors.stdin, container_descriptors.stdout, container_descriptors.stderr)
+            return spawn(*switchboard.ends)
         except BaseException:
-            container_descriptors.close()
             start_one_off(switchboard.finish())
             raise
-        container_descriptors.close()
-        return pid
+        finally:
+            for descriptor in set(switchboard.ends):
+                os.close(descriptor)
 
     def _open_stdin(self, container_id: ContainerID, surroundings: Surroundings) -> BinaryIO:
         """Open the file that becomes descriptor 0 of a container that is not attachable.

@@ -77,7 +77,7 @@ class DockerSessions:
     def remove(self, container_id: ContainerID) -> None:
         """Forget a session that has exited. Raises NotFoundError and RunningError."""
         if not self.find(container_id).ended.done():
-            raise RunningError("Nested container has not terminated yet")
+            raise RunningError
         del self._sessions[name_of(container_id)]
 
     async def close(self) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from mesosctl.runtime.agent.containerizer.base import AllocatedResources, Isolator, Json
-from mesosctl.runtime.agent.containerizer.cgroups import group_name
+from mesosctl.runtime.agent.containerizer.cgroups import NESTED
 from mesosctl.runtime.protocol.basics import ContainerID
 
 
@@ -52,9 +52,7 @@ class NestedGroups:
 
 
 def _make_group_name(container_id: ContainerID) -> str:
-    """Return the name of a container's control group, which is made of its ancestors' ids and its own."""
-    ids = [container_id.value]
-    while container_id.parent:
-        container_id = container_id.parent
-        ids.insert(0, container_id.value)
-    return group_name(ids)
+    """Return the name of a container's control group, such as `PARENT/nested-CHILD`."""
+    if container_id.parent is None:
+        return container_id.value
+    return f"{_make_group_name(container_id.parent)}/{NESTED}{container_id.value}"

@@ -29,20 +29,6 @@ END_OF_INPUT = b"\x04"
 Data = ProcessIO.Data
 
 
-class ContainerDescriptors:
-    """The file descriptors that a container gets as stdin, stdout and stderr.
-
-    The agent closes its copies once the container has started.
-    """
-
-    def __init__(self, stdin: int, stdout: int, stderr: int) -> None:
-        self.stdin, self.stdout, self.stderr = stdin, stdout, stderr
-
-    def close(self) -> None:
-        for descriptor in {self.stdin, self.stdout, self.stderr}:
-            os.close(descriptor)
-
-
 class AttachableIO(ABC):
     """The input and output of a container, as attached clients see them.
 
@@ -113,7 +99,8 @@ class Switchboard(AttachableIO):
     def __init__(self, tty: TTYInfo | None, user: str | None, open_copy: Callable[[str], BinaryIO] | None) -> None:
         """Open a terminal if `tty` is given, otherwise pipes, and start to relay the output.
 
-        The terminal is owned by `user`. The attribute `ends` has the descriptors to pass to the container.
+        The terminal is owned by `user`. The attribute `ends` has the container's stdin, stdout and stderr, which the
+        caller must close once the container has started.
 
         `open_copy` is a function that opens the sandbox's file "stdout" or "stderr", which then keeps a copy of the
         output. If `open_copy` is None, no copy is written. Raises OSError and LookupError.
@@ -123,14 +110,14 @@ class Switchboard(AttachableIO):
 
         if tty is not None:
             master, slave = open_terminal(tty, user)
-            self.ends = ContainerDescriptors(slave, slave, slave)
+            self.ends = (slave, slave, slave)
             self._stdin = master
             self._outputs = [_Output(master, Data.Type.STDOUT, open_copy("stdout") if open_copy else None)]
         else:
             container_stdin, self._stdin = os.pipe()
             agent_stdout, container_stdout = os.pipe()
             agent_stderr, container_stderr = os.pipe()
-            self.ends = ContainerDescriptors(container_stdin, container_stdout, container_stderr)
+            self.ends = (container_stdin, container_stdout, container_stderr)
             self._outputs = [
                 _Output(agent_stdout, Data.Type.STDOUT, open_copy("stdout") if open_copy else None),
                 _Output(agent_stderr, Data.Type.STDERR, open_copy("stderr") if open_copy else None),

@@ -13,7 +13,7 @@ from functools import partial
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.agent.operator import nested, reads
-from mesosctl.runtime.agent.operator.context import AgentContext, CallHandler, StreamingCallHandler, StreamingRequest
+from mesosctl.runtime.agent.operator.context import AgentContext, CallHandler, StreamingRequest
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.operator_calls import (
     admit_call,
@@ -36,8 +36,6 @@ HANDLERS: Mapping[Call.Type, CallHandler] = {
     **nested.HANDLERS,
 }
 """The handler for each type of ordinary call. `make_common_handlers` adds the calls that agents share with masters."""
-STREAMING_HANDLERS: Mapping[Call.Type, StreamingCallHandler] = {**nested.STREAMING_HANDLERS}
-"""The handlers of calls whose request or response is a stream. No other call may be streamed."""
 EXECUTOR_CALLS = {*nested.HANDLERS, *nested.STREAMING_HANDLERS}
 """The only calls that an executor may make. All of them concern nested containers."""
 _CALLS_WITH_OPTIONAL_ARGUMENTS = frozenset({Call.Type.GET_CONTAINERS, Call.Type.PRUNE_IMAGES})
@@ -86,7 +84,7 @@ class AgentOperatorApi:
             # a call as read-only, and records it only if it is refused.
             amend_audit_entry(request, is_change=False)
 
-        streaming_handler = STREAMING_HANDLERS.get(call.type) if call.type else None
+        streaming_handler = nested.STREAMING_HANDLERS.get(call.type) if call.type else None
         if streaming_handler:
             return await streaming_handler(context, call, StreamingRequest(request, media, rest=calls))
 

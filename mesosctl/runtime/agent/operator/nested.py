@@ -17,7 +17,7 @@ from aiohttp import hdrs, web
 
 from mesosctl.runtime.agent.authorized_view import check_access_to_task, check_container_action, check_launch
 from mesosctl.runtime.agent.containerizer.base import AllocatedResources, compute_nested_resources
-from mesosctl.runtime.agent.nested.containers import NestedContainers, NotFoundError, RunningError, name_of, root_of
+from mesosctl.runtime.agent.nested.containers import NestedContainers, NotFoundError, name_of, root_of
 from mesosctl.runtime.agent.nested.switchboard import AttachableIO
 from mesosctl.runtime.agent.operator.context import (
     AgentContext,
@@ -74,8 +74,6 @@ async def _start_container(context: AgentContext, launch: LaunchCall | None, *, 
         return await context.nested.launch(
             launch.container_id, command, container, session=session, own_limits=_get_own_limits(launch)
         )
-    except NotFoundError as error:
-        raise Refusal(404, str(error)) from None
     except (LaunchError, ResourcesError) as error:
         raise Refusal(400, f"Failed to launch container: {error}") from None
 
@@ -123,10 +121,7 @@ async def _handle_wait(context: AgentContext, call: Call) -> Answer:
     assert wait is not None
     _authorize(context, wait.container_id, "wait_nested_containers", "wait_standalone_containers")
 
-    try:
-        status = await _find_manager(context, wait.container_id).wait(wait.container_id)
-    except NotFoundError as error:
-        raise Refusal(404, str(error)) from None
+    status = await _find_manager(context, wait.container_id).wait(wait.container_id)
 
     if call.wait_nested_container:
         nested = Response.WaitNestedContainer(exit_status=status)
@@ -138,10 +133,7 @@ def _handle_kill(context: AgentContext, call: Call) -> Answer:
     kill = call.kill_nested_container or call.kill_container
     assert kill is not None
     _authorize(context, kill.container_id, "kill_nested_containers", "kill_standalone_containers")
-    try:
-        _find_manager(context, kill.container_id).kill(kill.container_id, kill.signal or signal.SIGKILL)
-    except NotFoundError as error:
-        raise Refusal(404, str(error)) from None
+    _find_manager(context, kill.container_id).kill(kill.container_id, kill.signal or signal.SIGKILL)
     return 200
 
 
@@ -149,12 +141,7 @@ def _handle_remove(context: AgentContext, call: Call) -> Answer:
     remove = call.remove_nested_container or call.remove_container
     assert remove is not None
     _authorize(context, remove.container_id, "remove_nested_containers", "remove_standalone_containers")
-    try:
-        _find_manager(context, remove.container_id).remove(remove.container_id)
-    except NotFoundError as error:
-        raise Refusal(404, str(error)) from None
-    except RunningError as error:
-        raise Refusal(500, str(error)) from None
+    _find_manager(context, remove.container_id).remove(remove.container_id)
     return 200
 
 
@@ -261,10 +248,7 @@ def _find_attachable(
         session = docker.find(container_id)
         return session, session.ended
 
-    try:
-        container = context.nested.find(container_id)
-    except NotFoundError as error:
-        raise Refusal(404, str(error)) from None
+    container = context.nested.find(container_id)
     if container.switchboard is None:
         raise Refusal(400, "The container has neither a terminal nor a session: nothing can be attached to it")
     return container.switchboard, container.ended
@@ -332,3 +316,4 @@ STREAMING_HANDLERS: Mapping[Call.Type, StreamingCallHandler] = {
     Call.Type.ATTACH_CONTAINER_INPUT: _handle_attach_input,
     Call.Type.ATTACH_CONTAINER_OUTPUT: _handle_attach_output,
 }
+"""The handlers of calls whose request or response is a stream. No other call may be streamed."""
