@@ -23,7 +23,8 @@ A framework, its executors and its tasks are stored only if the framework sets `
 from __future__ import annotations
 
 import hashlib
-from typing import Protocol
+from pathlib import Path
+from typing import Protocol, TypeVar
 
 import msgspec
 from msgspec import field
@@ -33,6 +34,8 @@ from mesosctl.runtime.process.processes import start_time
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus
+
+T = TypeVar("T")
 
 NAME_BYTES = 255
 """The maximum length of a file name."""
@@ -131,6 +134,14 @@ def to_storable_name(name: str) -> str:
     """
     encoded = name.encode()
     return name if len(encoded) <= NAME_BYTES and b"\0" not in encoded else f"%{hashlib.sha256(encoded).hexdigest()}"
+
+
+def read_or_empty(path: Path, kind: type[T]) -> T:
+    """Decode a JSON file. If it is missing or damaged, return an empty `kind`."""
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=kind)
+    except (OSError, msgspec.MsgspecError):
+        return kind()
 
 
 class Store(Protocol):

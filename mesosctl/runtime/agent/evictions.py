@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 from msgspec import field
 
-from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.checkpoint import META, read_or_empty
 from mesosctl.runtime.agent.trash import Entry
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.resources import Resource
@@ -45,9 +44,7 @@ class Evictions:
     def __init__(self, work_dir: str, now: Callable[[], float]) -> None:
         self._file = Path(work_dir, EVICTED)
         self._now = now
-        self._evictions: list[Eviction] = []
-        with suppress(OSError, msgspec.MsgspecError):
-            self._evictions = msgspec.json.decode(self._file.read_bytes(), type=list[Eviction])
+        self._evictions = read_or_empty(self._file, list[Eviction])
 
     def list_current(self) -> list[Eviction]:
         """Return the evictions of entries that have not reached their expiry time yet, oldest first."""

@@ -7,12 +7,11 @@ a file or built on the host causes no request.
 from __future__ import annotations
 
 import logging
-from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.checkpoint import META, read_or_empty
 from mesosctl.runtime.agent.image_origins import Origin, fetch_origin
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
@@ -31,10 +30,8 @@ class ForeignImages:
         self.failed: set[str] = set()
         """The ids of the images that have failed since the last attempt to pull them."""
         self._path = Path(work_dir, RECORD_FILE)
-        self._pulled: dict[str, str] = {}
+        self._pulled = read_or_empty(self._path, dict[str, str])
         """The id of each image, by the name under which it was pulled."""
-        with suppress(OSError, msgspec.MsgspecError):
-            self._pulled = msgspec.json.decode(self._path.read_bytes(), type=dict[str, str])
 
     def record_pull(self, name: str, image: ImageSummary) -> None:
         """Record which image a pull of `name` has fetched."""

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import logging
 import re
-from contextlib import suppress
 from enum import Enum, auto
 from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.checkpoint import META, read_or_empty
 from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.answers import EngineInfo, ImageSummary
 from mesosctl.runtime.docker.engine import Engine, split_image
@@ -32,10 +31,8 @@ class ImageOrigins:
 
     def __init__(self, work_dir: str) -> None:
         self._path = Path(work_dir, RECORD_FILE)
-        self._pulls: list[str] = []
+        self._pulls = read_or_empty(self._path, list[str])
         """Each pull as `REPOSITORY@ID`, the oldest first."""
-        with suppress(OSError, msgspec.MsgspecError):
-            self._pulls = msgspec.json.decode(self._path.read_bytes(), type=list[str])
 
     def record_pull(self, name: str, image: ImageSummary) -> None:
         if self.was_pulled_here(name, image):

@@ -29,7 +29,7 @@ import msgspec
 from msgspec import field
 
 from mesosctl.runtime import agent_protocol, needed_images
-from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.checkpoint import META, read_or_empty
 from mesosctl.runtime.agent.image_origins import get_repository
 from mesosctl.runtime.agent.partial_pulls import PartialPulls
 from mesosctl.runtime.atomic_files import write_durably
@@ -91,9 +91,7 @@ class ImagePruner:
         self._now = now
         self.partial_pulls = PartialPulls(engine)
 
-        self._record = PullRecord()
-        with suppress(OSError, msgspec.MsgspecError):
-            self._record = msgspec.json.decode(self._path.read_bytes(), type=PullRecord)
+        self._record = read_or_empty(self._path, PullRecord)
         self._saved = msgspec.json.encode(self._record)
 
         self._removing = asyncio.Lock()

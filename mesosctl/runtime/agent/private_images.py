@@ -8,12 +8,11 @@ layer again.
 
 from __future__ import annotations
 
-from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.checkpoint import META
+from mesosctl.runtime.agent.checkpoint import META, read_or_empty
 from mesosctl.runtime.atomic_files import write_durably
 
 RECORD_FILE = f"{META}/images.private"
@@ -28,10 +27,8 @@ class PrivateImages:
 
     def __init__(self, work_dir: str) -> None:
         self._path = Path(work_dir, RECORD_FILE)
-        self._groups: dict[str, set[str]] = {}
+        self._groups = read_or_empty(self._path, dict[str, set[str]])
         """For each private image, the groups that the registry has allowed to pull it."""
-        with suppress(OSError, msgspec.MsgspecError):
-            self._groups = msgspec.json.decode(self._path.read_bytes(), type=dict[str, set[str]])
 
     def may_use(self, image: str, owner: str) -> bool:
         return image not in self._groups or _group_of(owner) in self._groups[image]

@@ -24,7 +24,7 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.checkpoint import META, NAME_BYTES, is_file_name
+from mesosctl.runtime.agent.checkpoint import META, NAME_BYTES, is_file_name, read_or_empty
 from mesosctl.runtime.agent.evictions import Evictions
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.records import UnusableVolume
@@ -57,10 +57,8 @@ class VolumeKeeper:
         self.trash = Trash(work_dir, now)
         # The record of the entries that were deleted before they expired, to free disk space.
         self.evictions = Evictions(work_dir, now)
-        self.created: dict[str, float] = {}
+        self.created = read_or_empty(Path(work_dir, CREATION_TIMES_FILE), dict[str, float])
         self._now = now
-        with suppress(OSError, msgspec.MsgspecError):
-            self.created = msgspec.json.decode(Path(work_dir, CREATION_TIMES_FILE).read_bytes(), type=dict[str, float])
 
     def recover(self, checkpointed: Iterable[Resource]) -> None:
         """Finish any change that the previous agent process left incomplete."""
