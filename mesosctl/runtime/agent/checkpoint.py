@@ -170,20 +170,6 @@ class Store(Protocol):
         """Delete a folder in the agent's folder."""
 
 
-class NoStore:
-    """A `Store` that writes nothing."""
-
-    def save(self, path: str, content: bytes) -> None: ...
-
-    def register(self, agent_id: str, info: bytes) -> None: ...
-
-    def put(self, path: str, content: bytes) -> None: ...
-
-    def add(self, path: str, line: bytes) -> None: ...
-
-    def remove(self, folder: str) -> None: ...
-
-
 class CheckpointWriter:
     """Encodes the records of an agent and writes them to a store."""
 

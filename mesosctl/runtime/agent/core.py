@@ -26,7 +26,7 @@ from mesosctl.runtime.agent.admission import (
     reject_if_volume_unusable,
 )
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
-from mesosctl.runtime.agent.checkpoint import CheckpointWriter, NoStore, Store
+from mesosctl.runtime.agent.checkpoint import CheckpointWriter, Store
 from mesosctl.runtime.agent.command_task import make_command_executor
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.host_shutdown import NOT_STARTED, HostShutdown
@@ -101,9 +101,7 @@ class Agent:
     Their records are kept in `registry`. Finished executors and frameworks are "retired" to the registry's history.
     """
 
-    def __init__(
-        self, info: AgentInfo, settings: Settings, clock: Clock, effects: AgentEffects, store: Store | None = None
-    ) -> None:
+    def __init__(self, info: AgentInfo, settings: Settings, clock: Clock, effects: AgentEffects, store: Store) -> None:
         self.info = info
         self.real_resources = Resources.from_messages(info.resources)
         """The resources that the agent really has, according to its flags and its machine.
@@ -115,7 +113,7 @@ class Agent:
         self._history_sent_to: str | None = None
         """The id of the last master to which this agent has sent the history of its finished tasks."""
 
-        self._checkpoint = CheckpointWriter(store or NoStore())
+        self._checkpoint = CheckpointWriter(store)
         self.registry = TaskRegistry(
             clock, self._forward_status, settings.ip, settings.max_completed_executors, self._checkpoint
         )

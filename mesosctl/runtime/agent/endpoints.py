@@ -21,7 +21,6 @@ from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext
 from mesosctl.runtime.agent.real_use import measure_usage
-from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.statistics import SharedUsage, Usage
 from mesosctl.runtime.agent.task_listeners import FindFirstProcess, describe_task_listeners
 from mesosctl.runtime.agent.volume_api import VolumeApi
@@ -44,10 +43,6 @@ if TYPE_CHECKING:
     from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
 
-async def _get_executor_pid(executor: ExecutorRecord) -> int | None:
-    return executor.pid
-
-
 def make_routes(
     agent: Agent,
     api: ExecutorApi,
@@ -57,9 +52,9 @@ def make_routes(
     address: ServerAddress,
     clock: Clock,
     usage: Usage,
+    find_first_process: FindFirstProcess,
     extra_metrics: Callable[[], dict[str, float]] = dict,
     docker_sessions: DockerSessions | None = None,
-    find_first_process: FindFirstProcess = _get_executor_pid,
     read_log_page: ReadLogPage | None = None,
 ) -> list[web.RouteDef]:
     """Return all routes of the agent, and create the objects that their handlers share.

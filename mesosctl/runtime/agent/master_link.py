@@ -17,16 +17,16 @@ import logging
 import random
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import aclosing
-from typing import Any, Protocol
+from typing import Any
 
 import aiohttp
 import msgspec
 from yarl import URL
 
 from mesosctl.runtime import agent_protocol
+from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.coordination.detection import SESSION_TIMEOUT_SECONDS, detect, format_endpoint
-from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
 from mesosctl.runtime.tls import Client
@@ -59,18 +59,6 @@ _encoder = msgspec.json.Encoder()
 _decoder: msgspec.json.Decoder[agent_protocol.ToAgent] = msgspec.json.Decoder(agent_protocol.ToAgent)
 
 
-class ConnectedAgent(Protocol):
-    """The methods of `Agent` that the connection calls."""
-
-    def make_registration(self) -> agent_protocol.Register: ...
-
-    def on_registered(self, agent_id: AgentID, master: MasterInfo) -> None: ...
-
-    def on_disconnected(self) -> None: ...
-
-    def handle_master_message(self, message: agent_protocol.ToAgent) -> None: ...
-
-
 class AgentRefusedError(Exception):
     """The master has refused to admit this agent, so the agent must stop."""
 
@@ -89,7 +77,7 @@ class MasterLink:
         self,
         master: str,
         backoff_factor: float,
-        agent: ConnectedAgent,
+        agent: Agent,
         clock: Clock,
         session_timeout: float = SESSION_TIMEOUT_SECONDS,
         headers: Mapping[str, str] | None = None,

@@ -175,9 +175,9 @@ async def run(flags: AgentFlags) -> None:
         address,
         clock,
         containers.usage,
+        containers.find_first_process,
         metrics,
         containers.docker_sessions,
-        containers.find_first_process,
         read_log_page=logs.read_page,
     )
     app = create_application(ROUTE_PREFIX, routes)

@@ -49,6 +49,20 @@ def task(name: str, command: str = "sleep 1000") -> TaskInfo:
 CUSTOM = ExecutorInfo(executor_id=ExecutorID("custom"), command=CommandInfo(value="./executor"))
 
 
+class NoStore:
+    """A `Store` that writes nothing."""
+
+    def save(self, path: str, content: bytes) -> None: ...
+
+    def register(self, agent_id: str, info: bytes) -> None: ...
+
+    def put(self, path: str, content: bytes) -> None: ...
+
+    def add(self, path: str, line: bytes) -> None: ...
+
+    def remove(self, folder: str) -> None: ...
+
+
 class Bench:
     """What the agent does is collected: `send_to_master`, `send_to_executor`, `launched`, `destroyed`."""
 
@@ -94,7 +108,7 @@ class Bench:
             ),
             self.clock,
             self,
-            store,
+            store or NoStore(),
         )
         if found:
             self.agent.recover(found)
@@ -185,6 +199,10 @@ class Bench:
 
     def event_types(self) -> list[str]:
         return [str(event.type) for _, event in self.events]
+
+
+async def find_first_process(executor: ExecutorRecord) -> int | None:
+    return executor.pid
 
 
 async def usage(executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:

@@ -26,7 +26,7 @@ from mesosctl.runtime.protocol.executor import Call, Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.server_address import ServerAddress
 from tests.helpers.ports import free_port
-from tests.helpers.runtime.agent_bench import FRAMEWORK_ID, Bench, usage
+from tests.helpers.runtime.agent_bench import FRAMEWORK_ID, Bench, find_first_process, usage
 
 
 class Web(Bench):
@@ -60,9 +60,10 @@ class Web(Bench):
 async def running(web: Web) -> AsyncIterator[aiohttp.ClientSession]:
     port = free_port()
     address = ServerAddress("127.0.0.1", port, "127.0.0.1", port, "localhost")
-    app = create_application(
-        ROUTE_PREFIX, make_routes(web.agent, web.api, web.nested, web.volumes, web.flags, address, web.clock, usage)
+    routes = make_routes(
+        web.agent, web.api, web.nested, web.volumes, web.flags, address, web.clock, usage, find_first_process
     )
+    app = create_application(ROUTE_PREFIX, routes)
     if web.asked:
         app.middlewares.append(web.asked.middleware())
     runner = await serve(app, "127.0.0.1", port)

@@ -37,7 +37,7 @@ from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.server_address import ServerAddress
 from tests.helpers.recordings.replay import Answer, Recorded, allowed, ask, differences, recordings
-from tests.helpers.runtime.agent_bench import Bench, usage
+from tests.helpers.runtime.agent_bench import Bench, find_first_process, usage
 from tests.helpers.runtime.master_cluster import AGENT, FRAMEWORK, Cluster
 from tests.helpers.tiers import needs
 from tests.unit.master.recorded_session import CALLS, SESSION, Session
@@ -223,7 +223,9 @@ def play_agent(asked: list[Recorded], directory: Path, *, ended: bool = False) -
 
     async def run() -> dict[str, Answer]:
         volumes = VolumeKeeper("/w", 0.0, bench.clock.now)
-        routes = agent_endpoints.make_routes(bench.agent, api, nested, volumes, flags, address, bench.clock, usage)
+        routes = agent_endpoints.make_routes(
+            bench.agent, api, nested, volumes, flags, address, bench.clock, usage, find_first_process
+        )
         return await ask(routes, ROUTE_PREFIX, asked, replaced)
 
     return asyncio.run(run())
