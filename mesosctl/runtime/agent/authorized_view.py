@@ -7,12 +7,12 @@ caller see. The `check_…` functions decide which containers the caller may use
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
 from copy import copy
 
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested.containers import root_of
 from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, TaskRecord, app_of
+from mesosctl.runtime.agent.statistics import list_running_executors
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.http.authentication import Principal
@@ -39,18 +39,14 @@ def make_authorized_view(agent: Agent, permit: Permit) -> Agent:
 
     view = copy(agent)
     view.registry = copy(agent.registry)
-    frameworks = (
-        _copy_visible_executors(framework, permit)
-        for framework in _filter_frameworks(agent.registry.frameworks.values(), permit)
-    )
-    view.registry.frameworks = {framework.id: framework for framework in frameworks}
-
-    completed = (
-        _copy_visible_executors(framework, permit)
-        for framework in _filter_frameworks(agent.registry.completed_frameworks.values(), permit)
-    )
-    view.registry.completed_frameworks = {framework.id: framework for framework in completed}
+    view.registry.frameworks = _copy_visible_frameworks(agent.registry.frameworks, permit)
+    view.registry.completed_frameworks = _copy_visible_frameworks(agent.registry.completed_frameworks, permit)
     return view
+
+
+def list_visible_executors(agent: Agent, permit: Permit) -> list[ExecutorRecord]:
+    """Return the running executors whose containers the caller may see."""
+    return [executor for executor in list_running_executors(agent) if may_view_container(agent, permit, executor)]
 
 
 def may_view_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
@@ -159,8 +155,12 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
         raise Refusal(403, f"Not authorized to launch as user '{user}'")
 
 
-def _filter_frameworks(frameworks: Iterable[FrameworkRecord], permit: Permit) -> Iterable[FrameworkRecord]:
-    return (framework for framework in frameworks if permit.allows("view_frameworks", framework.info.user))
+def _copy_visible_frameworks(frameworks: dict[str, FrameworkRecord], permit: Permit) -> dict[str, FrameworkRecord]:
+    return {
+        framework.id: _copy_visible_executors(framework, permit)
+        for framework in frameworks.values()
+        if permit.allows("view_frameworks", framework.info.user)
+    }
 
 
 def _copy_visible_executors(framework: FrameworkRecord, permit: Permit) -> FrameworkRecord:

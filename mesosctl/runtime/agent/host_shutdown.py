@@ -81,7 +81,7 @@ class HostShutdown:
 
     @property
     def are_tasks_stopped(self) -> bool:
-        return not self._list_live_executors()
+        return not self._registry.list_live_executors()
 
     @property
     def are_statuses_acknowledged(self) -> bool:
@@ -97,9 +97,9 @@ class HostShutdown:
         if self.has_begun:
             return
         self._registry.is_host_stopping = True
-        log.info("This host is shutting down: stopping %d containers", len(self._list_live_executors()))
+        log.info("This host is shutting down: stopping %d containers", len(self._registry.list_live_executors()))
 
-        for framework, executor in self._list_live_executors():
+        for framework, executor in self._registry.list_live_executors():
             self._cancel_queued(framework, executor)
             self._announce_killing(framework, executor)
 
@@ -139,7 +139,7 @@ class HostShutdown:
     def _end_notice(self) -> None:
         """End the notice period, and tell the running executors to kill their tasks."""
         self._is_notice_over = True
-        for _, executor in self._list_live_executors():
+        for _, executor in self._registry.list_live_executors():
             if executor.state is ExecutorState.RUNNING:
                 self._kill_tasks(executor)
 
@@ -165,17 +165,10 @@ class HostShutdown:
             self._effects.destroy(executor)
 
     def _destroy_the_rest(self) -> None:
-        for _, executor in self._list_live_executors():
+        for _, executor in self._registry.list_live_executors():
             message = f"the task did not stop within {LIMIT_SECONDS:g} s, and was killed"
             executor.ending = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, message)
             self._effects.destroy(executor)
-
-    def _list_live_executors(self) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
-        return [
-            (framework, executor)
-            for framework, executor in self._registry.executors()
-            if executor.state is not ExecutorState.TERMINATED
-        ]
 
 
 def _limit_kill_policy(task: TaskRecord) -> KillPolicy | None:

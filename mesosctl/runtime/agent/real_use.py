@@ -14,11 +14,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from mesosctl.runtime.agent.authorized_view import may_view_container
+from mesosctl.runtime.agent.authorized_view import list_visible_executors
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested.containers import NestedContainers
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.statistics import Usage, list_running_executors
+from mesosctl.runtime.agent.statistics import Usage
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
@@ -37,11 +37,8 @@ async def measure_usage(
 
     `read_usage` reads the statistics of executors' containers.
     """
-    executors: dict[str, ExecutorRecord] = {}
-    if containers:
-        for record in list_running_executors(agent):
-            if may_view_container(agent, permit, record):
-                executors[record.container_id] = record
+    visible = list_visible_executors(agent, permit) if containers else []
+    executors = {executor.container_id: executor for executor in visible}
     nested_containers = [child for child in nested.running() if child.id.parent and child.id.parent.value in executors]
 
     async def take_sample() -> tuple[float, tuple[int, int], Mapping[str, ResourceStatistics]]:

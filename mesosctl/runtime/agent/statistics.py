@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from msgspec.structs import replace
 
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState
+from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.http.pieces import map_in_turns
 from mesosctl.runtime.process import processes
@@ -21,11 +21,7 @@ _MB = 2**20
 
 def list_running_executors(agent: Agent) -> list[ExecutorRecord]:
     """Return the executors whose container has started and not yet exited."""
-    return [
-        executor
-        for _, executor in agent.registry.executors()
-        if executor.state is not ExecutorState.TERMINATED and executor.pid is not None
-    ]
+    return [executor for _, executor in agent.registry.list_live_executors() if executor.pid is not None]
 
 
 class SharedUsage:

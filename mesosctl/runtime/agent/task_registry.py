@@ -126,6 +126,14 @@ class TaskRegistry:
             for executor in framework.executors.values():
                 yield framework, executor
 
+    def list_live_executors(self) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
+        """Return the executors whose container has not exited."""
+        return [
+            (framework, executor)
+            for framework, executor in self.executors()
+            if executor.state is not ExecutorState.TERMINATED
+        ]
+
     def list_sandboxes(self) -> list[str]:
         """Return the sandboxes of the executors that are not completed."""
         return [executor.directory for _, executor in self.executors()]

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from mesosctl.runtime.addresses import format_host_and_port
-from mesosctl.runtime.agent.authorized_view import may_view_container
+from mesosctl.runtime.agent.authorized_view import list_visible_executors
 from mesosctl.runtime.agent.core import CAPABILITIES, Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.statistics import Usage, collect_statistics, list_running_executors
@@ -159,7 +159,7 @@ async def containers_view(agent: Agent, usage: Usage, permit: Permit) -> LazyLis
             "status": {"container_id": {"value": executor.container_id}, "executor_pid": executor.pid},
         }
 
-    executors = [executor for executor in list_running_executors(agent) if may_view_container(agent, permit, executor)]
+    executors = list_visible_executors(agent, permit)
     return LazyList(view, zip(executors, await collect_statistics(executors, usage), strict=True))
 
 

@@ -19,7 +19,7 @@ from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.drivers.stream import ExecutorLink
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams, find_call_error
-from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, ExecutorState
+from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord
 from mesosctl.runtime.agent.tokens import Tokens, get_agent_process_name
 from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.http.audit import AuditLog
@@ -90,8 +90,8 @@ class ExecutorDrivers:
     def start(self) -> None:
         """Start handling messages, and contact the executors that were running before the agent restarted."""
         self._recovered.set()
-        for _, executor in self._agent.registry.executors():
-            if executor.address and executor.state is not ExecutorState.TERMINATED:
+        for _, executor in self._agent.registry.list_live_executors():
+            if executor.address:
                 start_one_off(self._reconnect(executor, executor.address))
 
     async def receive(self, message: Incoming) -> bool:

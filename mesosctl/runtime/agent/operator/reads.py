@@ -12,11 +12,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.authorized_view import check_container_action, may_view_container
+from mesosctl.runtime.agent.authorized_view import check_container_action, list_visible_executors
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.operator.context import AgentContext, CallHandler
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
-from mesosctl.runtime.agent.statistics import collect_statistics, list_running_executors, read_process_usage
+from mesosctl.runtime.agent.statistics import collect_statistics, read_process_usage
 from mesosctl.runtime.http.long_messages import make_lazy_list
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.basics import ContainerID
@@ -69,7 +69,7 @@ async def get_containers(context: AgentContext, call: Call) -> Response:
     If the call asks for nested or standalone containers, they are listed too.
     """
     options = call.get_containers or Call.GetContainers()
-    visible_executors = list(_iter_visible_executors(context))
+    visible_executors = list_visible_executors(context.agent, context.permit)
     statistics = await collect_statistics(visible_executors, context.usage)
     executor_containers = list(map(_describe_executor_container, visible_executors, statistics))
     nested_containers = await _list_nested_containers(context, options)
@@ -109,14 +109,6 @@ def _may_view(context: AgentContext, container_id: ContainerID) -> bool:
     except Refusal:
         return False
     return True
-
-
-def _iter_visible_executors(context: AgentContext) -> Iterator[ExecutorRecord]:
-    return (
-        executor
-        for executor in list_running_executors(context.agent)
-        if may_view_container(context.agent, context.permit, executor)
-    )
 
 
 def _describe_executor_container(executor: ExecutorRecord, usage: ResourceStatistics) -> _Container:
