@@ -63,7 +63,6 @@ def reject_if_executor_unavailable(
     framework: FrameworkRecord,
     executor: ExecutorRecord | None,
     info: ExecutorInfo,
-    tasks: tuple[TaskInfo, ...],
     *,
     master_expects_running: bool,
 ) -> tuple[TaskState, Ending] | None:

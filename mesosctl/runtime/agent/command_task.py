@@ -24,7 +24,7 @@ def make_command_executor(framework_id: FrameworkID, task: TaskInfo) -> Executor
     """Return the ExecutorInfo for a task that has a command and no executor. The executor gets the task's id."""
     # All resources of a task are allocated to one role. The executor's resources must have the same role.
     allocation = next((resource.allocation_info for resource in task.resources), None)
-    description = _describe_command(task.command or CommandInfo())
+    command = task.command or CommandInfo()
 
     return ExecutorInfo(
         executor_id=ExecutorID(task.task_id.value),
@@ -33,16 +33,16 @@ def make_command_executor(framework_id: FrameworkID, task: TaskInfo) -> Executor
             shell=False,
             value=sys.executable,
             arguments=(sys.executable, "-P", "-m", EXECUTOR_MODULE),
-            user=task.command.user if task.command else None,
-            environment=task.command.environment if task.command else None,
-            uris=task.command.uris if task.command else (),
+            user=command.user,
+            environment=command.environment,
+            uris=command.uris,
         ),
         container=task.container,
         resources=tuple(
             Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(amount), allocation_info=allocation)
             for name, amount in OVERHEAD.items()
         ),
-        name=f"Command Executor (Task: {task.task_id.value}) (Command: {description})",
+        name=f"Command Executor (Task: {task.task_id.value}) (Command: {_describe_command(command)})",
         source=task.task_id.value,
     )
 
@@ -55,6 +55,5 @@ def _describe_command(command: CommandInfo) -> str:
     return f"[{_truncate(', '.join([command.value, *command.arguments]))}]"
 
 
-def _truncate(text: str | None) -> str:
-    text = text or ""
+def _truncate(text: str) -> str:
     return text if len(text) <= _MAX_COMMAND_LENGTH else text[: _MAX_COMMAND_LENGTH - 3] + "..."

@@ -333,7 +333,7 @@ class Agent:
         master_expects_running = info is not None and not message.launches_executor
         acl_rejection = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=message.group)
         rejection = acl_rejection or reject_if_executor_unavailable(
-            framework, executor, executor_info, tasks, master_expects_running=master_expects_running
+            framework, executor, executor_info, master_expects_running=master_expects_running
         )
         if self.host_shutdown.has_begun:
             rejection = framework.dropped_state, NOT_STARTED
@@ -358,7 +358,8 @@ class Agent:
             executor = self._make_executor_record(framework, executor_info, is_command=info is None)
             self.registry.add_executor(framework, executor)
             self._enqueue(framework, executor, tasks, group=message.group)
-            self._launch(framework, executor)
+            self._start_registration_timer(executor)
+            self._effects.launch(framework.info, executor)
 
     def _enqueue(
         self, framework: FrameworkRecord, executor: ExecutorRecord, tasks: tuple[TaskInfo, ...], *, group: bool
@@ -391,12 +392,8 @@ class Agent:
             recovery_timeout=self._settings.recovery_timeout,
         )
 
-    def _launch(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        """Launch an executor's container, which is destroyed if the executor does not subscribe in time."""
-        self._start_registration_timer(executor)
-        self._effects.launch(framework.info, executor)
-
     def _start_registration_timer(self, executor: ExecutorRecord) -> None:
+        """Have the executor's container destroyed if the executor does not subscribe in time."""
         seconds = self._settings.registration_timeout
         executor.timer = self._clock.after(seconds, lambda: self._registration_timed_out(executor))
 

@@ -148,8 +148,6 @@ class ExecutorApi:
 def find_call_error(call: Call) -> str | None:
     """Return what is wrong with a call, or None."""
     match call.type:
-        case None:
-            return "Expecting 'type' to be present"
         case Call.Type.SUBSCRIBE:
             return None if call.subscribe else "Expecting 'subscribe' to be present"
         case Call.Type.UPDATE:

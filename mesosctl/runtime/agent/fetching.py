@@ -117,9 +117,6 @@ class Fetcher:
 
     async def fetch(self, uris: Sequence[CommandInfo.URI], destination: Destination, download: Download) -> None:
         """Fetch URIs into a sandbox, and let `download` measure the progress. Raises LaunchError."""
-        if not uris:
-            return
-
         entries_in_use: list[_Entry] = []
         try:
             items = [await self._plan_item(uri, destination, entries_in_use, download) for uri in uris]

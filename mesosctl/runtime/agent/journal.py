@@ -361,11 +361,9 @@ def replay_journal(folder: Path) -> None:
     decoder = msgspec.json.Decoder(list[FileChange])
     names = [name for name in (_OLD_JOURNAL, JOURNAL) if folder.joinpath(name).exists()]
     for name in names:
-        lines = folder.joinpath(name).read_bytes().split(b"\n")
+        # What follows the last newline is either empty or an incomplete line.
+        lines = folder.joinpath(name).read_bytes().split(b"\n")[:-1]
         for number, line in enumerate(lines, 1):
-            # What follows the last newline is either empty or an incomplete line.
-            if number == len(lines):
-                break
             try:
                 changes = decoder.decode(line)
             except (msgspec.MsgspecError, UnicodeDecodeError) as error:

@@ -246,7 +246,7 @@ async def run(flags: AgentFlags) -> None:
                 partial(logs.run, containers.list_active_sandboxes),
                 containers.withholding.run,
             )
-            await _work_until_stopped(flags, agent, containers, *background_loops)
+            await _work_until_stopped(flags, containers, *background_loops)
         else:
             await _discard_previous_agent(flags, agent, containers)
     finally:
@@ -289,17 +289,12 @@ def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, recovere
     kill_orphans(flags.work_dir, agent.registry.list_sandboxes())
 
 
-async def _work_until_stopped(
-    flags: AgentFlags,
-    agent: Agent,
-    containers: Containers,
-    *loops: Callable[[], Awaitable[None]],
-) -> None:
+async def _work_until_stopped(flags: AgentFlags, containers: Containers, *loops: Callable[[], Awaitable[None]]) -> None:
     """Stay connected to the master and run the background `loops`, until a signal stops the agent (see `run`).
 
     If the master refuses the agent, destroy all containers, give up the agent's id, and raise AgentRefusedError.
     """
-    connection = asyncio.create_task(connect_after_recovery(agent, containers.master))
+    connection = asyncio.create_task(connect_after_recovery(containers.agent, containers.master))
     background_tasks = [keep_running(run_loop) for run_loop in loops]
 
     loop = asyncio.get_running_loop()
@@ -308,7 +303,7 @@ async def _work_until_stopped(
     loop.add_signal_handler(signal.SIGUSR1, _leave_cluster, flags, containers, connection)
 
     def stop_tasks() -> None:
-        background_tasks.append(start_essential(_stop_tasks(agent, containers, connection)))
+        background_tasks.append(start_essential(_stop_tasks(containers, connection)))
 
     loop.add_signal_handler(signal.SIGUSR2, stop_tasks)
     if flags.recover == SHUTDOWN:
@@ -336,11 +331,11 @@ async def connect_after_recovery(agent: Agent, master: MasterLink) -> None:
     await master.run()
 
 
-async def _stop_tasks(agent: Agent, containers: Containers, connection: asyncio.Task[None]) -> None:
+async def _stop_tasks(containers: Containers, connection: asyncio.Task[None]) -> None:
     """Stop all tasks because the host is shutting down, and then stop the agent."""
-    shutdown = agent.host_shutdown
+    shutdown = containers.agent.host_shutdown
     shutdown.begin()
-    containers.withholding.on_host_stopping()
+    containers.withholding.report_if_changed()
 
     await _wait_until(lambda: shutdown.are_tasks_stopped, host_shutdown.LONGEST_SECONDS)
     await _wait_until(lambda: shutdown.are_statuses_acknowledged, _REPORT_SECONDS)

@@ -127,7 +127,9 @@ class SandboxGc:
     # For the collector
 
     async def list_places(self) -> tuple[Path, ...]:
-        return (self._directory(),)
+        """Return the folder that holds all sandboxes. It may be on another file system than the work directory."""
+        sandboxes = self._work_dir / "slaves"
+        return (sandboxes if os.path.isdir(sandboxes) else self._work_dir,)
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the old or the recent sandboxes of ended containers, depending on `kind`, oldest first.
@@ -152,11 +154,6 @@ class SandboxGc:
                 measure = partial(measure_tree, sandbox.path)
                 garbage.append(Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), measure))
         return garbage
-
-    def _directory(self) -> Path:
-        """Return the folder that holds all sandboxes. It may be on another file system than the work directory."""
-        sandboxes = self._work_dir / "slaves"
-        return sandboxes if os.path.isdir(sandboxes) else self._work_dir
 
     async def _find_ended_sandboxes(self) -> dict[Sandbox, float]:
         """Return the sandboxes whose containers are no longer in the registry, with the times when they ended."""

@@ -6,8 +6,7 @@ Every app has its own limit, its "share", so an app with many slow downloads del
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager
 from weakref import WeakValueDictionary
 
 from mesosctl.runtime.agent.records import ExecutorRecord, app_of
@@ -31,9 +30,6 @@ class Shares:
         self._size = size
         self._shares: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
 
-    @asynccontextmanager
-    async def take_slot(self, owner: str) -> AsyncIterator[None]:
+    def take_slot(self, owner: str) -> AbstractAsyncContextManager[None]:
         """Wait until the owner has a free slot, and occupy it for the duration of the block."""
-        share = self._shares.setdefault(owner, asyncio.Semaphore(self._size))
-        async with share:
-            yield
+        return self._shares.setdefault(owner, asyncio.Semaphore(self._size))

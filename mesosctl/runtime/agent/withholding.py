@@ -51,7 +51,7 @@ class Withholding:
         """The agent's ports on which another program was found listening."""
         self._engine = engine
         if engine:
-            engine.on_change = self._report_if_changed
+            engine.on_change = self.report_if_changed
 
     async def require_free_ports(self, executor: ExecutorRecord) -> None:
         """Raise LaunchError if a program already listens on one of the ports of a container that is about to start.
@@ -73,7 +73,7 @@ class Withholding:
         others = (other for _, other in self._agent.registry.executors() if other is not executor)
         ports_of_others = _ports_of(resource for other in others for resource in other.resources())
         self._withheld_ports |= (_ports_of(self._agent.info.resources) & listeners_by_port.keys()) - ports_of_others
-        self._report_if_changed()
+        self.report_if_changed()
 
         program = await asyncio.to_thread(describe_listener, listeners_by_port[min(occupied)])
         log.warning(
@@ -90,9 +90,6 @@ class Withholding:
         if any(map(is_whole_disk, self._agent.info.resources)):
             self._master.withhold(self._compute_withheld())
 
-    def on_host_stopping(self) -> None:
-        self._report_if_changed()
-
     async def run(self) -> None:
         """Regularly stop withholding the ports and disks that have become free. Never returns.
 
@@ -107,10 +104,10 @@ class Withholding:
             if watched := set(self._withheld_ports):
                 freed = watched - (await asyncio.to_thread(find_listeners, self._ip)).keys()
                 self._withheld_ports -= freed
-            self._report_if_changed()
+            self.report_if_changed()
             await asyncio.sleep(_WATCH_SECONDS)
 
-    def _report_if_changed(self) -> None:
+    def report_if_changed(self) -> None:
         if (withheld := self._compute_withheld()) != self._master.withheld:
             self._master.withhold(withheld)
 

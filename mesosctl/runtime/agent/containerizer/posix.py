@@ -37,9 +37,8 @@ class RlimitsIsolator(Isolator):
 
 def _convert_rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
     """Return the resource number, soft limit and hard limit for setrlimit(2). Raises ValueError if they are invalid."""
-    if limit.type in (None, RLimitInfo.RLimit.Type.UNKNOWN):
+    if limit.type is None or limit.type == RLimitInfo.RLimit.Type.UNKNOWN:
         raise ValueError("A resource limit has no valid type")
-    assert limit.type is not None
 
     # The module `resource` has a constant for every type except LOCKS. So a missing constant must mean LOCKS.
     resource_number = getattr(resource, limit.type.replace("RLMT_", "RLIMIT_"), _RLIMIT_LOCKS)
@@ -185,10 +184,8 @@ def _prepare_source(volume: Volume, sandbox: Path) -> Path:
 
 def _join_within_sandbox(sandbox: Path, path: str) -> Path:
     """Return a relative path joined to the sandbox. Raises ValueError if `..` or a link leads out of the sandbox."""
-    if ".." in Path(path).parts:
-        raise ValueError(f"The path '{path}' of a volume leads out of the sandbox")
     full_path = sandbox / path
-    if not full_path.resolve().is_relative_to(sandbox.resolve()):
+    if ".." in Path(path).parts or not full_path.resolve().is_relative_to(sandbox.resolve()):
         raise ValueError(f"The path '{path}' of a volume leads out of the sandbox")
     return full_path
 

@@ -216,13 +216,8 @@ class ExecutorDrivers:
         """
         agent_address = f"{agent_name}@{format_host_and_port(self._address.ip, self._address.port)}"
         if secure and self._tls:
-            return await connect(
-                to,
-                agent_address,
-                on_disconnect,
-                self._tls.context,
-                self._tls.choose_expected_name(self._address.hostname),
-            )
+            expected_name = self._tls.choose_expected_name(self._address.hostname)
+            return await connect(to, agent_address, on_disconnect, self._tls.context, expected_name)
         return await connect(to, agent_address, on_disconnect)
 
 

@@ -45,7 +45,11 @@ def get_tasks(context: AgentContext, call: Call) -> Response:
 
 
 def get_state(context: AgentContext, call: Call) -> Response:
-    return Response(type=_Type.GET_STATE, get_state=_build_state(context.visible_agent))
+    agent = context.visible_agent
+    state = Response.GetState(
+        get_tasks=_build_tasks(agent), get_executors=_build_executors(agent), get_frameworks=_build_frameworks(agent)
+    )
+    return Response(type=_Type.GET_STATE, get_state=state)
 
 
 def get_agent(context: AgentContext, call: Call) -> Response:
@@ -171,12 +175,6 @@ def _list_task_messages(
     """
     tasks_with_executors = ((task, executor) for executor in executors for task in tasks_of(executor))
     return make_lazy_list(lambda pair: _build_task(*pair), tasks_with_executors)
-
-
-def _build_state(agent: Agent) -> Response.GetState:
-    return Response.GetState(
-        get_tasks=_build_tasks(agent), get_executors=_build_executors(agent), get_frameworks=_build_frameworks(agent)
-    )
 
 
 def _iter_live_executors(agent: Agent) -> Iterator[ExecutorRecord]:

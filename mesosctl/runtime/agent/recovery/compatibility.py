@@ -76,11 +76,9 @@ def find_incompatibility(policy: str, previous: AgentInfo, current: AgentInfo) -
     """
     if policy == ANY:
         return None
-    return (
-        _find_equal_policy_violation(previous, current)
-        if policy == EQUAL
-        else _find_additive_policy_violation(previous, current)
-    )
+    if policy == EQUAL:
+        return _find_equal_policy_violation(previous, current)
+    return _find_additive_policy_violation(previous, current)
 
 
 def _find_equal_policy_violation(previous: AgentInfo, current: AgentInfo) -> str | None:
