@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
@@ -11,7 +12,7 @@ from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.http.pieces import map_in_turns
-from mesosctl.runtime.process import processes
+from mesosctl.runtime.process.processes import read_members_by_leader
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
 Usage = Callable[[Sequence[ExecutorRecord]], Awaitable[Mapping[str, ResourceStatistics]]]
@@ -69,14 +70,17 @@ def _add_limits(executor: ExecutorRecord, used: ResourceStatistics) -> ResourceS
 def read_process_usage(pids: Iterable[int]) -> dict[int, ResourceStatistics]:
     """Return, by pid, the combined usage of each process and its descendants. `timestamp` is left at 0.
 
-    Processes that have exited are left out. This function blocks, so call it in a thread. Raises OSError.
+    The CPU times include those of exited children. Processes that have exited are left out. This function reads every
+    process of the host, so call it in a thread. Raises OSError.
     """
+    ticks_per_second, page_size = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
     return {
         pid: ResourceStatistics(
             timestamp=0.0,
-            cpus_user_time_secs=used.user_seconds,
-            cpus_system_time_secs=used.system_seconds,
-            mem_rss_bytes=used.resident_bytes,
+            cpus_user_time_secs=sum(process.user_ticks for process in members) / ticks_per_second,
+            cpus_system_time_secs=sum(process.system_ticks for process in members) / ticks_per_second,
+            mem_rss_bytes=sum(process.resident_pages for process in members) * page_size,
         )
-        for pid, used in processes.measure_sessions(pids).items()
+        for pid, members in read_members_by_leader(pids).items()
+        if members
     }

@@ -107,7 +107,7 @@ def find_descendants(*pids: int) -> set[int]:
     return known
 
 
-def _read_members_by_leader(leaders: Iterable[int]) -> dict[int, list[Process]]:
+def read_members_by_leader(leaders: Iterable[int]) -> dict[int, list[Process]]:
     """Return the live members of each leader's session. The host's processes are read only once for all of them."""
     sessions: defaultdict[int, list[Process]] = defaultdict(list)
     children: defaultdict[int, list[Process]] = defaultdict(list)
@@ -211,33 +211,6 @@ def _kill(pids: Iterable[int]) -> None:
     for pid in pids:
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
-
-
-@dataclass(frozen=True)
-class Usage:
-    """The CPU time and the memory that a container's processes use together."""
-
-    user_seconds: float
-    system_seconds: float
-    resident_bytes: int
-
-
-def measure_sessions(leaders: Iterable[int]) -> dict[int, Usage]:
-    """Return the CPU time and memory used by each leader's session, including the CPU time of exited children.
-
-    Sessions without members are left out. This reads every process of the host, so do not call it on the event loop.
-    Raises OSError.
-    """
-    ticks_per_second, page_size = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
-    usage_by_leader: dict[int, Usage] = {}
-    for leader, members in _read_members_by_leader(leaders).items():
-        if members:
-            usage_by_leader[leader] = Usage(
-                user_seconds=sum(process.user_ticks for process in members) / ticks_per_second,
-                system_seconds=sum(process.system_ticks for process in members) / ticks_per_second,
-                resident_bytes=sum(process.resident_pages for process in members) * page_size,
-            )
-    return usage_by_leader
 
 
 def start_time(pid: int) -> int | None:

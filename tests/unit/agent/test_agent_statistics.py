@@ -15,7 +15,7 @@ import pytest
 from mesosctl.runtime.agent.containerizer.base import Isolator, Json
 from mesosctl.runtime.agent.containerizer.mesos import MesosContainerizer
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.statistics import SharedUsage
+from mesosctl.runtime.agent.statistics import SharedUsage, read_process_usage
 from mesosctl.runtime.process import processes
 from mesosctl.runtime.protocol.basics import ExecutorID
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
@@ -45,10 +45,10 @@ def test_one_look_at_the_processes_of_the_host_is_enough_for_all(session: int, m
     looks = []
     listdir = os.listdir
     monkeypatch.setattr(os, "listdir", lambda path: looks.append(path) or listdir(path))
-    found = processes.measure_sessions([session, os.getpid(), 2**22 + 1])
+    found = read_process_usage([session, os.getpid(), 2**22 + 1])
     assert looks == ["/proc"]
     assert found.keys() == {session, os.getpid()}
-    assert found[session].resident_bytes > 0
+    assert found[session].mem_rss_bytes > 0
     assert len(processes.find_members(session)) == 2
 
 
