@@ -26,7 +26,7 @@ from mesosctl.runtime.docker.first_process import FirstProcess
 from mesosctl.runtime.docker.output import OutputCopier
 from mesosctl.runtime.docker.shell_stop import freeze_shell, parse_signal, stop_programs
 from mesosctl.runtime.docker.wrong_processor import describe_wrong_processor, find_unrunnable_image
-from mesosctl.runtime.process.task_process import SHELL, with_environment
+from mesosctl.runtime.process.task_process import command_line, with_environment
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
 from mesosctl.runtime.protocol.tasks import TaskStatus
@@ -214,13 +214,11 @@ class DockerContainer:
         The event `running` is set while the command runs. Raises EngineAway if the engine is away but the container may
         still be running. Raises OSError if the command cannot run for another reason.
         """
-        if command.value is None:
-            raise ValueError("The command has no value")
-        arguments = [SHELL, "-c", command.value] if command.shell else [command.value, *command.arguments[1:]]
+        executable, arguments = command_line(command)
         variables = [f"{name}={value}" for name, value in with_environment({}, command.environment).items()]
 
         try:
-            return await self._engine.run(self._settings.name, arguments, variables, running)
+            return await self._engine.run(self._settings.name, [executable, *arguments[1:]], variables, running)
         except EngineError as error:
             running.clear()
             await self._block_if_exited()

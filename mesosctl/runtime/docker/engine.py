@@ -99,7 +99,7 @@ class Engine:
 
     async def inspect_image(self, image: str) -> ImageSummary | None:
         """Return an image, by name or id, or None if it does not exist."""
-        details = await self._call_or_none("GET", f"/images/{quote(image)}/json")
+        details = await self._get_or_none(f"/images/{quote(image)}/json")
         with self._decoding():
             return None if details is None else decode(details, ImageSummary)
 
@@ -134,15 +134,7 @@ class Engine:
         with _ignoring_statuses(_NOT_FOUND):
             await self._call("DELETE", f"/images/{quote(reference)}", {"noprune": "1"})
 
-    async def get_working_directory(self, image: str) -> str | None:
-        """Return the working directory that an image sets, if any."""
-        details = await self._call_or_none("GET", f"/images/{quote(image)}/json")
-        config = (details or {}).get("Config") or {}
-        return config.get("WorkingDir") or None
-
-    async def pull(
-        self, image: str, login: Mapping[str, str] | None, on_progress: Callable[[Json], None] = lambda message: None
-    ) -> None:
+    async def pull(self, image: str, login: Mapping[str, str] | None, on_progress: Callable[[Json], None]) -> None:
         """Pull an image, and pass each of the engine's progress messages to `on_progress`.
 
         `login` has the credentials for the registry, as the API's AuthConfig object.
@@ -183,8 +175,7 @@ class Engine:
 
     async def inspect(self, name: str) -> Json | None:
         """Return everything about a container, or None if it does not exist."""
-        details: Json | None = await self._call_or_none("GET", f"/containers/{name}/json")
-        return details
+        return await self._get_or_none(f"/containers/{name}/json")
 
     async def wait(self, name: str) -> int:
         """Wait until a container has exited, and return its exit code."""
@@ -232,9 +223,7 @@ class Engine:
 
     async def stats(self, name: str) -> Json | None:
         """Return one sample of a container's usage, or None if it does not exist."""
-        query = {"stream": "false", "one-shot": "true"}
-        statistics: Json | None = await self._call_or_none("GET", f"/containers/{name}/stats", query)
-        return statistics
+        return await self._get_or_none(f"/containers/{name}/stats", {"stream": "false", "one-shot": "true"})
 
     async def output(self, name: str, *, tty: bool, ready: Callable[[], None]) -> AsyncIterator[tuple[int, bytes]]:
         """Attach to a container, and yield (STDOUT or STDERR, data) until the container exits.
@@ -339,8 +328,7 @@ class Engine:
 
     async def inspect_exec(self, id: str) -> Json | None:
         """Return the state of a command, or None if its container is gone."""
-        state: Json | None = await self._call_or_none("GET", f"/exec/{id}/json")
-        return state
+        return await self._get_or_none(f"/exec/{id}/json")
 
     # Requests
 
@@ -352,14 +340,12 @@ class Engine:
         except msgspec.ValidationError as error:
             raise EngineError(f"Docker engine at {self._socket}: unexpected answer: {error}") from None
 
-    async def _call_or_none(self, method: str, path: str, query: Mapping[str, str] | None = None) -> Any:
-        """Like `_call`, but return None if the engine answers 404."""
-        try:
-            return await self._call(method, path, query)
-        except EngineError as error:
-            if error.status == _NOT_FOUND:
-                return None
-            raise
+    async def _get_or_none(self, path: str, query: Mapping[str, str] | None = None) -> Json | None:
+        """Return the JSON object at a path, or None if the engine answers 404."""
+        with _ignoring_statuses(_NOT_FOUND):
+            answer: Json | None = await self._call("GET", path, query)
+            return answer
+        return None
 
     async def _call(
         self,
@@ -447,7 +433,7 @@ def _parse_error_message(content: bytes) -> str:
 
 
 @contextlib.contextmanager
-def _ignoring_statuses(*statuses: int) -> Any:
+def _ignoring_statuses(*statuses: int) -> Iterator[None]:
     """Suppress an EngineError that has one of these HTTP statuses."""
     try:
         yield

@@ -17,6 +17,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
+from mesosctl.runtime.atomic_files import write_fully
 from mesosctl.runtime.docker.engine import STDERR, STDOUT, Engine, EngineAway, EngineError, LogEntry
 from mesosctl.runtime.log_index import LogIndex
 from mesosctl.shared.log_pages import Mark
@@ -150,9 +151,7 @@ class OutputCopier:
             except OSError:
                 index = None
 
-            unwritten = data
-            while unwritten:
-                unwritten = unwritten[os.write(descriptor, unwritten) :]
+            write_fully(descriptor, data)
             if index:
                 self._record_time(index, descriptor, len(data), time_ns)
 

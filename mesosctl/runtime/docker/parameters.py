@@ -124,8 +124,8 @@ _LIST_OPTIONS: dict[str, tuple[str, OptionParser]] = {
     "volumes-from": ("HostConfig.VolumesFrom", str),
 }
 """The options that may be repeated. Each maps to the dotted path of a list in the body, and to a parser."""
-_FILE_OPTIONS = {"env-file": "Env", "label-file": "Labels"}
-"""The options that name a file with one entry per line. Each maps to the field that receives the entries."""
+_FILE_OPTIONS = {"env-file": "env", "label-file": "label"}
+"""The options that name a file with one NAME=VALUE per line. Each maps to the option that a line stands for."""
 _MAP_OPTIONS = {
     "label": "Labels",
     "log-opt": "HostConfig.LogConfig.Config",
@@ -202,7 +202,9 @@ def _apply_option(body: Json, name: str, value: str) -> None:
         parent, key = _resolve_path(body, path)
         parent[key] = parse(value)
     elif name in _FILE_OPTIONS:
-        _apply_file(body, name, value)
+        for line in map(str.strip, _read_host_file(value).splitlines()):
+            if line and not line.startswith("#"):
+                _apply_option(body, _FILE_OPTIONS[name], line)
     elif name == "tmpfs":
         target, _, options = value.partition(":")
         host_config, key = _resolve_path(body, "HostConfig.Tmpfs")
@@ -215,21 +217,6 @@ def _apply_option(body: Json, name: str, value: str) -> None:
         _apply_network_option(body, name, value)
     else:
         raise ValueError("this agent does not support it")
-
-
-def _apply_file(body: Json, name: str, path: str) -> None:
-    """Apply `env-file` or `label-file`, whose file has one NAME=VALUE per line.
-
-    The engine expects variables as a list of such lines, and labels as a map.
-    """
-    parent, key = _resolve_path(body, _FILE_OPTIONS[name])
-    stripped = (line.strip() for line in _read_host_file(path).splitlines())
-    lines = [line for line in stripped if line and not line.startswith("#")]
-    if name == "env-file":
-        parent.setdefault(key, []).extend(lines)
-    else:
-        pairs = (line.partition("=") for line in lines)
-        parent.setdefault(key, {}).update((label, value) for label, _, value in pairs)
 
 
 def _resolve_path(body: Json, path: str) -> tuple[Json, str]:

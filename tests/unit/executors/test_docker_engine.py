@@ -45,7 +45,7 @@ def test_a_failed_pull_says_why(tmp_path: Path, answer: bytes) -> None:
 
     async def test(engine: Engine) -> None:
         with pytest.raises(EngineError, match="no such image"):
-            await engine.pull("x", None)
+            await engine.pull("x", None, lambda message: None)
 
     with_engine(tmp_path, fake, test)
 
