@@ -49,19 +49,15 @@ class ExecutorCore(Protocol):
 
     def subscription(self) -> Call:
         """Return the SUBSCRIBE call to send on a new connection."""
-        ...
 
     def event(self, event: Event) -> None:
         """Handle an event from the agent."""
-        ...
 
     def disconnected(self) -> None:
         """Handle the loss of the connection to the agent, which may be temporary."""
-        ...
 
     def abandoned(self) -> None:
         """Handle the final loss of the agent, which has either rejected this executor or not come back in time."""
-        ...
 
 
 class AgentLink:

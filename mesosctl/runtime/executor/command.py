@@ -16,7 +16,6 @@ from mesosctl.runtime.executor.agent_link import (
     TOKEN_VARIABLE,
     AgentEndpoint,
     AgentLink,
-    log,
 )
 from mesosctl.runtime.executor.command_core import CommandExecutor
 from mesosctl.runtime.process.spawn import TASK_USER_VARIABLE
@@ -66,7 +65,7 @@ class CommandProgram(AgentLink):
         # Imported only here, because most tasks have no checks.
         from mesosctl.runtime.executor.checks.probes import LoopProber
 
-        return LoopProber(self._process.run, lambda problem: log(f"A check had no result: {problem}"))
+        return LoopProber(self._process.run)
 
     def adopt_orphans(self) -> None:
         """Make this process a subreaper (see prctl(2)), so that it becomes the parent of the task's orphaned

@@ -72,8 +72,7 @@ class CommandExecutor:
             case Event.Type.LAUNCH if event.launch and self._task is None:
                 self._launch(event.launch.task)
             case Event.Type.KILL if event.kill and self._task and event.kill.task_id == self._task.info.task_id:
-                policy = event.kill.kill_policy
-                self._task.kill(grace_seconds(policy) if policy else self._task.grace_seconds)
+                self._task.kill(grace_seconds(event.kill.kill_policy or self._task.info.kill_policy))
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
                 self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 # Exit once the task has ended and no status is waiting for its acknowledgement.
@@ -81,8 +80,6 @@ class CommandExecutor:
                     self._effects.stop()
             case Event.Type.SHUTDOWN | Event.Type.ERROR:
                 self._shut_down()
-            case _:
-                pass
 
     def disconnected(self) -> None:
         """Handle the loss of the connection to the agent, which may be temporary."""

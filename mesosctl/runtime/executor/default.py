@@ -130,8 +130,7 @@ class DefaultProgram(AgentLink):
         The checks run through the agent. While the agent is unreachable, a check counts as not tried, instead of as
         failed.
         """
-        run = partial(self._run_check_command, container_id)
-        return IndirectProber(run, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_AGENT)
+        return IndirectProber(partial(self._run_check_command, container_id), NotTried.NO_AGENT)
 
     async def run(self) -> None:
         await self.serve_or_fail(self._executor, self._executor.on_crashed)
@@ -280,10 +279,6 @@ def _make_parent_volume(resource: Resource) -> Volume:
     return Volume(mode=volume.mode, container_path=volume.container_path, source=source)
 
 
-async def _run() -> None:
-    await DefaultProgram(dict(os.environ)).run()
-
-
 def main() -> None:
     """Run task groups until none is left, then exit with status 0."""
-    asyncio.run(_run())
+    asyncio.run(DefaultProgram(dict(os.environ)).run())

@@ -132,8 +132,6 @@ class DefaultExecutor:
             # LAUNCH is treated as an error, because this executor only runs task groups.
             case Event.Type.SHUTDOWN | Event.Type.ERROR | Event.Type.LAUNCH:
                 self._shut_down()
-            case _:
-                pass
 
     def disconnected(self) -> None:
         """Handle the loss of the connection to the agent, which may be temporary."""

@@ -15,7 +15,7 @@ import asyncio
 import math
 import os
 import sys
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Mapping
 from signal import SIGTERM
 from typing import Any
 
@@ -29,7 +29,6 @@ from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.probes import IndirectProber
 from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.command import CommandProgram
-from mesosctl.runtime.executor.command_core import CommandExecutor
 from mesosctl.runtime.executor.task_life import grace_seconds
 from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR_VARIABLE, DOCKER_SETTINGS_VARIABLE
 from mesosctl.runtime.protocol.codec import decode
@@ -40,64 +39,6 @@ Json = dict[str, Any]
 
 _DEFAULT_STOP_TIMEOUT_SECONDS = 10
 """How long Docker waits by default between SIGTERM and SIGKILL when it stops a container."""
-
-
-class DockerProcess:
-    """Runs a task's container in the background, and reports its start and exit to the `CommandExecutor`."""
-
-    def __init__(
-        self, place: ContainerSettings, executor: CommandExecutor, spawn: Callable[[Coroutine[Any, Any, None]], object]
-    ) -> None:
-        """`place` has the agent's settings for the container. `spawn` runs a coroutine in the background."""
-        self._place = place
-        self._executor = executor
-        self._spawn = spawn
-        self.container = DockerContainer(Engine(place.socket), place)
-
-    def start(self, task: TaskInfo) -> None:
-        """Start the container in the background. The `CommandExecutor` is told the result later.
-
-        Raises ValueError if the task asks for a container that cannot be created.
-        """
-        variables = task.command.environment.variables if task.command and task.command.environment else ()
-        request = build_task_request(self._place, task)
-        secret_names = {variable.name for variable in variables if variable.secret}
-        self._spawn(self._run(request, secret_names))
-
-    def signal(self, number: int) -> None:
-        self._spawn(self._stop() if number == SIGTERM else self._kill())
-
-    async def _run(self, request: Json, secret_names: set[str]) -> None:
-        """Run the container until it exits. `secret_names` has the names of its secret environment variables."""
-        try:
-            ended = await self.container.run(
-                request,
-                lambda report: self._executor.on_started(report.container_status, report.data, report.labels),
-                secret_names,
-            )
-        except EngineError as error:
-            # An error with an HTTP status means that the Docker engine refused the call. An error without a status
-            # means that the engine stopped answering, and may have started the container first.
-            self._executor.on_failed(str(error), may_have_started=not error.status)
-        else:
-            self._executor.on_exited(ended.status, ended.message, ended.reason)
-
-    async def _stop(self) -> None:
-        """Send the container its stop signal. The grace period before SIGKILL starts when the signal is delivered."""
-        self._executor.on_stop_signal_pending()
-        try:
-            await self.container.stop(self._executor.on_stop_signal_delivered)
-        except EngineError as error:
-            log(str(error))
-            # The engine has refused the stop signal. Start the grace period anyway, so that SIGKILL follows when it
-            # ends.
-            self._executor.on_stop_signal_delivered()
-
-    async def _kill(self) -> None:
-        try:
-            await self.container.kill()
-        except EngineError as error:
-            log(str(error))
 
 
 def build_task_request(settings: ContainerSettings, task: TaskInfo) -> Json:
@@ -122,30 +63,64 @@ class DockerProgram(CommandProgram):
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         super().__init__(environment)
-        self._docker = DockerProcess(_read_container_settings(environment), self._executor, self.spawn)
+        self._settings = _read_container_settings(environment)
+        self._container = DockerContainer(Engine(self._settings.socket), self._settings)
 
     def start(self, task: TaskInfo) -> None:
-        self._docker.start(task)
+        """Start the container in the background. The `CommandExecutor` is told the result later.
+
+        Raises ValueError if the task asks for a container that cannot be created.
+        """
+        variables = task.command.environment.variables if task.command and task.command.environment else ()
+        request = build_task_request(self._settings, task)
+        secret_names = {variable.name for variable in variables if variable.secret}
+        self.spawn(self._run_container(request, secret_names))
 
     def signal(self, number: int) -> None:
-        self._docker.signal(number)
+        self.spawn(self._stop_container() if number == SIGTERM else self._kill_container())
 
     def terminate_rest(self) -> None:
         """Do nothing, because a container's first process decides when its children stop."""
 
     def prober(self) -> IndirectProber:
-        address = self._docker.container.address
-        return IndirectProber(
-            self._run_check_command,
-            lambda problem: log(f"A check had no result: {problem}"),
-            NotTried.NO_ENGINE,
-            address,
-        )
+        return IndirectProber(self._run_check_command, NotTried.NO_ENGINE, self._container.address)
+
+    async def _run_container(self, request: Json, secret_names: set[str]) -> None:
+        """Run the container until it exits. `secret_names` has the names of its secret environment variables."""
+        try:
+            ended = await self._container.run(
+                request,
+                lambda report: self._executor.on_started(report.container_status, report.data, report.labels),
+                secret_names,
+            )
+        except EngineError as error:
+            # An error with an HTTP status means that the Docker engine refused the call. An error without a status
+            # means that the engine stopped answering, and may have started the container first.
+            self._executor.on_failed(str(error), may_have_started=not error.status)
+        else:
+            self._executor.on_exited(ended.status, ended.message, ended.reason)
+
+    async def _stop_container(self) -> None:
+        """Send the container its stop signal. The grace period before SIGKILL starts when the signal is delivered."""
+        self._executor.on_stop_signal_pending()
+        try:
+            await self._container.stop(self._executor.on_stop_signal_delivered)
+        except EngineError as error:
+            log(str(error))
+            # The engine has refused the stop signal. Start the grace period anyway, so that SIGKILL follows when it
+            # ends.
+            self._executor.on_stop_signal_delivered()
+
+    async def _kill_container(self) -> None:
+        try:
+            await self._container.kill()
+        except EngineError as error:
+            log(str(error))
 
     async def _run_check_command(self, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
         """Run a check's command in the container, and return its exit code, or `NO_ENGINE` if the engine is down."""
         try:
-            return await self._docker.container.execute(command, running)
+            return await self._container.execute(command, running)
         except EngineAway as error:
             self.log_once(f"Cannot run a check without Docker's engine: {error}")
             return NotTried.NO_ENGINE

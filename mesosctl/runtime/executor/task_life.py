@@ -298,9 +298,9 @@ class TaskLife:
         """Move the task to `state`, and report a new status for it."""
         check_status = None
         if self.info.check:
-            from mesosctl.runtime.executor.checks.machine import make_empty_check_status
+            from mesosctl.runtime.executor.checks.machine import make_check_status
 
-            check_status = make_empty_check_status(self.info.check)
+            check_status = make_check_status(self.info.check, None)
 
         self.state = state
         self._last_status = TaskStatus(

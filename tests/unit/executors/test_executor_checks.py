@@ -9,6 +9,7 @@ from collections.abc import Callable
 import msgspec
 import pytest
 
+from mesosctl.runtime.executor.checks import probes
 from mesosctl.runtime.executor.checks.machine import TaskChecks
 from mesosctl.runtime.executor.checks.probes import LoopProber, fetch_http_status
 from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, Result, Target, TcpTarget
@@ -236,7 +237,7 @@ def test_http_answers() -> None:
     asyncio.run(ask())
 
 
-def test_the_prober_gives_results_or_says_why_not() -> None:
+def test_the_prober_gives_results_or_says_why_not(monkeypatch: pytest.MonkeyPatch) -> None:
     async def command(info: CommandInfo) -> int:
         if info.value == "missing":
             raise FileNotFoundError("missing")
@@ -244,7 +245,8 @@ def test_the_prober_gives_results_or_says_why_not() -> None:
 
     async def probe() -> None:
         problems: list[str] = []
-        prober = LoopProber(command, problems.append)
+        monkeypatch.setattr(probes, "log", lambda text: problems.append(text.removeprefix("A check had no result: ")))
+        prober = LoopProber(command)
 
         async def result(target: Target) -> Result:
             done: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
@@ -276,7 +278,7 @@ def test_a_try_that_was_given_up_has_no_result() -> None:
             return 0
 
         results: list[Result] = []
-        give_up = LoopProber(command, lambda _: None).probe(CommandTarget(COMMAND), results.append)
+        give_up = LoopProber(command).probe(CommandTarget(COMMAND), results.append)
         await asyncio.sleep(0)
         give_up()
         await asyncio.sleep(0)

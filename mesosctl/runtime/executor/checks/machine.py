@@ -25,7 +25,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Protocol
 
 from mesosctl.runtime.clock import Clock, Timer
@@ -80,14 +79,13 @@ class TaskChecks:
         if task.health_check:
             health = _HealthTracker(task.health_check, task.labels, clock, observer)
             starts_early = label_value(task.labels, CHECK_STARTS_EARLY) is not None
-            timing = _read_timing(task.health_check)
             self._loops.append(
-                _CheckLoop(timing, clock, prober, health.target, health.on_result, starts_early=starts_early)
+                _CheckLoop(task.health_check, clock, prober, health.target, health.on_result, starts_early=starts_early)
             )
 
         if task.check:
             check = _CheckTracker(task.check, observer)
-            self._loops.append(_CheckLoop(_read_timing(task.check), clock, prober, check.target, check.on_result))
+            self._loops.append(_CheckLoop(task.check, clock, prober, check.target, check.on_result))
 
     def pause(self) -> None:
         """Stop checking until `resume` is called, and cancel the attempts in progress.
@@ -101,11 +99,6 @@ class TaskChecks:
         """Continue after `pause`, with an immediate attempt."""
         for loop in self._loops:
             loop.resume()
-
-
-def make_empty_check_status(check: CheckInfo | None) -> CheckStatusInfo | None:
-    """Return the status of a check that has no result yet, or None if there is no check."""
-    return make_check_status(check, None) if check else None
 
 
 def make_check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
@@ -182,19 +175,6 @@ class _HealthTracker:
             self._observer.health_changed(None, cause, must_kill=False)
 
 
-@dataclass(frozen=True)
-class _Timing:
-    """The initial delay of a check, the interval between its attempts and their timeout, in seconds."""
-
-    delay: float
-    interval: float
-    timeout: float
-
-
-def _read_timing(check: CheckInfo | HealthCheck) -> _Timing:
-    return _Timing(check.delay_seconds, check.interval_seconds, check.timeout_seconds)
-
-
 class _CheckLoop:
     """Probes a target repeatedly, one attempt at a time, and passes the results to `on_result`.
 
@@ -206,7 +186,7 @@ class _CheckLoop:
 
     def __init__(
         self,
-        timing: _Timing,
+        check: CheckInfo | HealthCheck,
         clock: Clock,
         prober: CheckProber,
         target: Target,
@@ -214,7 +194,7 @@ class _CheckLoop:
         *,
         starts_early: bool = False,
     ) -> None:
-        self._timing = timing
+        self._check = check
         self._clock = clock
         self._prober = prober
         self._target = target
@@ -224,10 +204,10 @@ class _CheckLoop:
         """The function that cancels the attempt in progress, if there is one."""
         self._paused = False
         # An attempt is early if it begins before this time. Minus infinity means that no further attempt is early.
-        self._early_until = clock.monotonic() + timing.delay if starts_early else -math.inf
+        self._early_until = clock.monotonic() + check.delay_seconds if starts_early else -math.inf
         self._is_early_attempt = False
 
-        first_delay = min(timing.delay, _EARLY_INTERVAL_SECONDS) if starts_early else timing.delay
+        first_delay = min(check.delay_seconds, _EARLY_INTERVAL_SECONDS) if starts_early else check.delay_seconds
         self._timer: Timer = clock.after(first_delay, self._start_attempt)
         """The timer for the next attempt, or for the timeout of the attempt in progress."""
 
@@ -243,15 +223,15 @@ class _CheckLoop:
 
     def _start_attempt(self) -> None:
         self._is_early_attempt = self._clock.monotonic() < self._early_until
-        if self._timing.timeout > 0:
-            self._timer = self._clock.after(self._timing.timeout, self._on_timeout)
+        if self._check.timeout_seconds > 0:
+            self._timer = self._clock.after(self._check.timeout_seconds, self._on_timeout)
         self._cancel_probe = self._prober.probe(self._target, self._on_attempt_done)
 
     def _on_timeout(self) -> None:
         # A timeout normally gives the result None, which counts as a failure. But if the attempt had not reached the
         # task yet, cancelling returns a `NotTried`, which does not count.
         result = self._cancel_attempt()
-        self._on_attempt_done(result, f"No answer within {self._timing.timeout:g} s")
+        self._on_attempt_done(result, f"No answer within {self._check.timeout_seconds:g} s")
 
     def _on_attempt_done(self, result: Result | NotTried, problem: str = "") -> None:
         """Schedule the next attempt, and pass the result on unless it does not count."""
@@ -262,7 +242,7 @@ class _CheckLoop:
             return
 
         self._early_until = -math.inf
-        self._timer = self._clock.after(self._timing.interval, self._start_attempt)
+        self._timer = self._clock.after(self._check.interval_seconds, self._start_attempt)
         if not isinstance(result, NotTried):
             self._on_result(result, problem)
 

@@ -16,6 +16,7 @@ from urllib.parse import urljoin, urlsplit
 
 from mesosctl.runtime import raw_http
 from mesosctl.runtime.addresses import format_host_and_port
+from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.targets import (
     CancelAttempt,
     CommandTarget,
@@ -43,14 +44,9 @@ Cancelling the call kills the command. The function raises OSError, ValueError o
 class LoopProber:
     """Runs each attempt of a check as a task on the event loop."""
 
-    def __init__(self, run_command: RunCommand, report_problem: Callable[[str], None], host: str | None = None) -> None:
-        """Create a prober for one task.
-
-        `report_problem` is a callback that receives the reason when an attempt ends without a result. `host` is the
-        address at which the task listens. The default is this host's loopback address.
-        """
+    def __init__(self, run_command: RunCommand, host: str | None = None) -> None:
+        """`host` is the address at which the task listens. The default is this host's loopback address."""
         self._run_command = run_command
-        self._report_problem = report_problem
         self._host = host
         self._attempts: set[asyncio.Task[None]] = set()
         """The attempts in progress. They are kept here because asyncio holds only weak references to its tasks."""
@@ -74,7 +70,7 @@ class LoopProber:
             if isinstance(target, TcpTarget):
                 done(False, problem)
             else:
-                self._report_problem(problem)
+                log(f"A check had no result: {problem}")
                 done(None, problem)
         else:
             done(result)
@@ -107,7 +103,6 @@ class IndirectProber:
     def __init__(
         self,
         run: Callable[[CommandInfo, asyncio.Event], Awaitable[int | NotTried]],
-        report_problem: Callable[[str], None],
         not_tried: NotTried,
         host: str | None = None,
     ) -> None:
@@ -117,11 +112,9 @@ class IndirectProber:
         `run` sets once the command is running. If an attempt times out while the event is not set, the attempt's result
         is `not_tried`.
 
-        `report_problem` is a callback that receives the reason when an attempt ends without a result. `host` is the
-        address at which the task listens. The default is this host's loopback address.
+        `host` is the address at which the task listens. The default is this host's loopback address.
         """
         self._run = run
-        self._report_problem = report_problem
         self._not_tried = not_tried
         self._host = host
 
@@ -132,7 +125,7 @@ class IndirectProber:
         otherwise.
         """
         running = asyncio.Event()
-        prober = LoopProber(lambda command: self._run(command, running), self._report_problem, self._host)
+        prober = LoopProber(lambda command: self._run(command, running), self._host)
         cancel = prober.probe(target, done)
 
         def give_up() -> NotTried | None:
