@@ -14,7 +14,7 @@ import resource
 import signal
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import ServerSlot
@@ -85,26 +85,21 @@ def render_connection_limit() -> str:
     return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
 
 
-class HaproxyPaths(Protocol):
-    """The settings that locate the HAProxy program, and the directory for its configuration and sockets."""
-
-    @property
-    def haproxy(self) -> str: ...
-    @property
-    def run_dir(self) -> str: ...
-
-
 class Haproxy:
     """One HAProxy master process with its workers. `load` starts it, unless it is running already."""
 
     def __init__(
-        self, settings: HaproxyPaths, supervisor: Supervisor | None = None, stop_seconds: int | None = STOP_SECONDS
+        self,
+        executable: str,
+        run_dir: str,
+        supervisor: Supervisor | None = None,
+        stop_seconds: int | None = STOP_SECONDS,
     ) -> None:
-        self._executable = settings.haproxy
-        self._folder = Path(settings.run_dir)
+        self._executable = executable
+        self._folder = Path(run_dir)
         self._file = self._folder / "haproxy.cfg"
         # -W selects master-worker mode, and -S opens the master's socket.
-        command = (settings.haproxy, "-W", "-S", f"{self._folder / _MASTER},mode,600", "-f", str(self._file))
+        command = (executable, "-W", "-S", f"{self._folder / _MASTER},mode,600", "-f", str(self._file))
         spec = ProgramSpec("haproxy", command, stop_signal=signal.SIGUSR1, stop_seconds=stop_seconds)
         self._program = (supervisor or Supervisor()).add(spec)
         self.current_worker_pid: int | None = None
@@ -125,7 +120,7 @@ class Haproxy:
         A new controller must leave each task in its slot, because old workers get the same commands as the new one.
         """
         slots: dict[str, list[ServerSlot]] = {}
-        for backend, host, flags, port in _SLOT.findall(await self._send_command(_WORKER, "show servers state") or ""):
+        for backend, host, flags, port in _SLOT.findall(await self.ask("show servers state")):
             slots.setdefault(backend, []).append(None if int(flags) & _IN_MAINTENANCE else (host, int(port)))
         return slots
 
@@ -190,8 +185,7 @@ class Haproxy:
 
     async def list_down_servers(self) -> set[tuple[str, str]]:
         """Return (backend name, server name) for each server that is down. Unused `server` lines count as down."""
-        table = await self._send_command(_WORKER, "show servers state") or ""
-        return set(_DOWN_SERVER.findall(table))
+        return set(_DOWN_SERVER.findall(await self.ask("show servers state")))
 
     async def stop(self) -> None:
         """Close HAProxy's ports, and give the open connections `stop_seconds` to finish."""

@@ -51,7 +51,7 @@ class CertificateChoice(NamedTuple):
 
     def find_matching(self, name: str) -> ServerCertificate | None:
         """Return the certificate that is valid for a host name, or None if there is none."""
-        return self.by_name.get(name) or self.by_name.get(_to_wildcard(name))
+        return self.by_name.get(name) or self.by_name.get(to_wildcard(name))
 
     def served_for(self, name: str) -> ServerCertificate:
         """Return the certificate that a client gets when it connects to `name`, which may be the fallback."""
@@ -155,14 +155,14 @@ def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate
         # HAProxy prefers anyway. Besides, there can be so many such names that their exclusions would not fit on one
         # line.
         if not name.startswith("*") and not certificate.source.startswith(_ACME_SOURCE_PREFIX):
-            exclusions_by_wildcard.setdefault(_to_wildcard(name), []).append(f"!{name}")
+            exclusions_by_wildcard.setdefault(to_wildcard(name), []).append(f"!{name}")
 
     for name, certificate in choice.by_name.items():
         filters = [name, *exclusions_by_wildcard.get(name, ())]
         yield certificate, [spelling for pattern in filters for spelling in (pattern, f"{pattern}.")]
 
 
-def _to_wildcard(name: str) -> str:
+def to_wildcard(name: str) -> str:
     return f"*.{name.partition('.')[2]}"
 
 

@@ -84,7 +84,7 @@ class IngressController:
         """Tests the served host names and the connections to the tasks, and keeps the results."""
 
         self._supervisor = choose_supervisor(self._settings.run_dir)
-        self._haproxy = Haproxy(self._settings, self._supervisor)
+        self._haproxy = Haproxy(self._settings.haproxy, self._settings.run_dir, self._supervisor)
         self._confirmer = Confirmer(BalancerKind.INGRESS, self._feed, self._haproxy, self._identify)
         self._acme_client = Dehydrated()
         self._renewal = CertificateRenewal(self._settings.acme_dir, self._acme_client.order, self._changed)

@@ -18,10 +18,7 @@ def can_listen_at(address: str) -> bool:
 
     Only `::` is tested, because that address is unusable if IPv6 is switched off. Any other address is assumed to work.
     """
-    if address != "::":
-        return True
-    bind_errno = _try_bind("::1", port=0)
-    return not bind_errno
+    return address != "::" or not _try_bind("::1", port=0)
 
 
 def is_port_in_use(addresses: Iterable[str], port: int) -> bool:

@@ -29,7 +29,7 @@ from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.balancing.programs import ProgramSpec, Supervisor, notify_systemd, read_command
 from mesosctl.runtime.names import messages
-from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
+from mesosctl.runtime.names.messages import ResponseCode
 from mesosctl.runtime.names.name_servers import (
     DnsTransport,
     LocalAuthority,
@@ -201,10 +201,13 @@ class DnsForwarder:
         except ValueError:
             return
 
-        destination = self._choose_servers(query, client)
-        if destination is None:
+        client_servers = self._find_client_servers(client)
+        if client_servers is None:
             send(query.make_error_response(ResponseCode.REFUSED))
             return
+
+        is_cluster_name = any(map(query.is_in, self._rules.zones))
+        destination = self._authority if is_cluster_name else client_servers
 
         async def answer() -> None:
             send(await resolve(query, transport, destination.servers))
@@ -213,14 +216,6 @@ class DnsForwarder:
             lookup = start_one_off(answer())
             destination.lookups.add(lookup)
             lookup.add_done_callback(destination.lookups.discard)
-
-    def _choose_servers(self, query: DnsQuery, client: str) -> _ServerList | None:
-        """Return the servers that should get a query, or None if the client is not allowed."""
-        client_servers = self._find_client_servers(client)
-        if client_servers is None:
-            return None
-        is_cluster_name = any(map(query.is_in, self._rules.zones))
-        return self._authority if is_cluster_name else client_servers
 
     def _find_client_servers(self, client: str) -> _ServerList | None:
         """Return the servers that resolve external names for a client, or None if the client is not allowed."""

@@ -12,6 +12,7 @@ import contextlib
 import logging
 import os
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 
 from mesosctl.runtime.names import probes
@@ -104,14 +105,11 @@ class NetworkWatch:
         """Find out what the containers on Docker's bridges can reach. If nothing, repair the network and probe
         again.
         """
-        reach = await asyncio.to_thread(
-            probes.probe_from_containers, self._settings, bridge_networks, with_vip=with_vip
-        )
+        probe = partial(probes.probe_from_containers, self._settings, bridge_networks, with_vip=with_vip)
+        reach = await asyncio.to_thread(probe)
         if reach is ContainerReach.NOTHING:
             await self._repair()
-            reach = await asyncio.to_thread(
-                probes.probe_from_containers, self._settings, bridge_networks, with_vip=with_vip
-            )
+            reach = await asyncio.to_thread(probe)
 
         # UNKNOWN means that there was no container to probe from. In that case, keep an earlier result of NOTHING.
         # Otherwise the next container would be told to use a resolver that it cannot reach.

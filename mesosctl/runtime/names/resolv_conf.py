@@ -153,12 +153,8 @@ def read_host(settings: NamesSettings) -> HostDns:
     inherited = next((conf for conf in candidates if conf.servers), _keep_routable_servers(host))
 
     docker, default_bridge = _read_docker_settings(settings)
-    bridges: list[routing.KernelRoute] = []
-    for route in routing.read_table():
-        if not route.is_direct:
-            continue
-        if route.device == default_bridge or _BRIDGE.fullmatch(route.device):
-            bridges.append(route)
+    direct_routes = (route for route in routing.read_table() if route.is_direct)
+    bridges = [route for route in direct_routes if route.device == default_bridge or _BRIDGE.fullmatch(route.device)]
 
     return HostDns(
         # Without any server, the C libraries use 127.0.0.1.

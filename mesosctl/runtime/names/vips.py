@@ -137,7 +137,7 @@ class VipBalancer(Haproxy):
 
     def __init__(self, settings: NamesSettings, supervisor: Supervisor | None = None) -> None:
         # Tasks keep running after a stop of the service, so their open connections get no deadline.
-        super().__init__(settings, supervisor, stop_seconds=None)
+        super().__init__(settings.haproxy, settings.run_dir, supervisor, stop_seconds=None)
         self._settings = settings
         self._backends: dict[str, ProxyBackend] = {}
         self._inherited_slots: dict[str, list[ServerSlot]] = {}

@@ -16,7 +16,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from types import SimpleNamespace
 from typing import NamedTuple
 
 import pytest
@@ -333,7 +332,7 @@ def test_a_load_returns_only_when_the_new_worker_serves_and_fails_if_none_does(t
         )
 
     async def reloads():
-        haproxy, successor = (Haproxy(SimpleNamespace(haproxy=HAPROXY, run_dir=str(folder))) for _ in range(2))
+        haproxy, successor = (Haproxy(HAPROXY, str(folder)) for _ in range(2))
         try:
             for port in (free_port(), free_port(), free_port()):
                 await haproxy.load(configuration(port))

@@ -6,7 +6,6 @@ import socket
 import subprocess
 import time
 from contextlib import ExitStack, suppress
-from types import SimpleNamespace
 
 import pytest
 
@@ -44,7 +43,7 @@ class Proxy:
         self.master = folder / "master.sock"
         self.tasks = {name: stack.enter_context(socket.create_server(("127.0.0.1", 0))) for name in CASES}
         self.task_ends = {}
-        self.haproxy = Haproxy(SimpleNamespace(haproxy="/usr/sbin/haproxy", run_dir=str(folder)))
+        self.haproxy = Haproxy("/usr/sbin/haproxy", str(folder))
         ports = {name: free_port() for name in CASES}
 
         lines = ["defaults", "timeout connect 1m", "timeout client 5m", "timeout server 5m"]

@@ -21,6 +21,7 @@ from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError
+from mesosctl.runtime.ingress.certificate_list import to_wildcard
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 from mesosctl.shared.trees import delete_tree
 
@@ -115,12 +116,8 @@ class CertificateRenewal:
         own_paths = acme.own_certificates if acme else ()
         covered = {name for path in own_paths for name in pem.read_host_names(Path(path).read_text())}
 
-        def is_covered(name: str) -> bool:
-            wildcard = f"*.{name.partition('.')[2]}"
-            return name in covered or wildcard in covered
-
         allowed = {name for name in hosts if acme and acme.allows(name)}
-        self._names = sorted(name for name in allowed if not is_covered(name))
+        self._names = sorted(name for name in allowed if name not in covered and to_wildcard(name) not in covered)
         return {name: chain for name in self._names if (chain := self._get_record(name).chain)}
 
     def start_orders(self, settings: IngressSettings) -> None:
