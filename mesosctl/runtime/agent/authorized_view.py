@@ -50,7 +50,6 @@ def list_visible_executors(agent: Agent, permit: Permit) -> list[ExecutorRecord]
 
 
 def may_view_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
-    # The result is None if no executor has this container.
     framework_and_executor = agent.registry.find_container(executor.container_id)
     return framework_and_executor is not None and permit.allows("view_containers", user_of(*framework_and_executor))
 

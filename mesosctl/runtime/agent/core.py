@@ -329,7 +329,6 @@ class Agent:
         )
         executor = framework.executors.get(executor_info.executor_id.value)
 
-        # Whether the master believes that the executor is already running.
         master_expects_running = info is not None and not message.launches_executor
         acl_rejection = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=message.group)
         rejection = acl_rejection or reject_if_executor_unavailable(

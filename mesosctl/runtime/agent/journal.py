@@ -78,11 +78,6 @@ class Journal:
         self._meta = Path(work_dir, META)
         self._meta.mkdir(parents=True, exist_ok=True)
         self._reserve = Reserve(work_dir)
-        """Disk space that is held back for emergencies.
-
-        `spend(write)` calls the function `write`. If the disk is full, it releases some of the space and calls `write`
-        again.
-        """
         self._on_failure = on_failure
 
         self._folder: Path | None = None

@@ -53,7 +53,6 @@ class TaskRecord:
         self.statuses.append(status)
 
     def status(self) -> TaskStatus:
-        """Return the newest status."""
         if self.statuses:
             return self.statuses[-1]
         return TaskStatus(task_id=self.info.task_id, state=TaskState.TASK_STAGING, agent_id=self.info.agent_id)

@@ -147,7 +147,6 @@ class Trash:
         self._work_dir = work_dir
         self._records_folder = Path(work_dir, TRASH)
         self._now = now
-        # Spare disk space that is released when a record must be written to a full disk.
         self._reserve = Reserve(work_dir)
         self._erasing = threading.Lock()
         self._entries = {entry.id: entry for entry in self._read_entries()}

@@ -55,7 +55,6 @@ class VolumeKeeper:
         self.work_dir = work_dir
         self.retention = retention
         self.trash = Trash(work_dir, now)
-        # The record of the entries that were deleted before they expired, to free disk space.
         self.evictions = Evictions(work_dir, now)
         self.created = read_or_empty(Path(work_dir, CREATION_TIMES_FILE), dict[str, float])
         self._now = now

@@ -58,11 +58,9 @@ class CommandExecutor:
         """Whether the agent is gone for good. The executor then exits without waiting for acknowledgements."""
 
     def subscription(self) -> Call:
-        """Return the SUBSCRIBE call, for the first connection to the agent or for a reconnection."""
         return self._reports.make_subscribe_call([self._task.info] if self._task else [])
 
     def event(self, event: Event) -> None:
-        """Handle an event from the agent."""
         match event.type:
             case Event.Type.SUBSCRIBED if event.subscribed:
                 self._framework = event.subscribed.framework_info
@@ -82,7 +80,6 @@ class CommandExecutor:
                 self._shut_down()
 
     def disconnected(self) -> None:
-        """Handle the loss of the connection to the agent, which may be temporary."""
         if self._task:
             self._task.on_agent_lost()
 

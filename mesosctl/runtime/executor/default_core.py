@@ -110,11 +110,9 @@ class DefaultExecutor:
         self._shutting_down = False
 
     def subscription(self) -> Call:
-        """Return the SUBSCRIBE call, for the first connection to the agent or for a reconnection."""
         return self._reports.make_subscribe_call(member.life.info for member in self._members.values())
 
     def event(self, event: Event) -> None:
-        """Handle an event from the agent."""
         match event.type:
             case Event.Type.SUBSCRIBED if event.subscribed:
                 self._framework = event.subscribed.framework_info
@@ -134,7 +132,6 @@ class DefaultExecutor:
                 self._shut_down()
 
     def disconnected(self) -> None:
-        """Handle the loss of the connection to the agent, which may be temporary."""
         for member in self._members.values():
             member.life.on_agent_lost()
 
@@ -190,8 +187,6 @@ class DefaultExecutor:
         for task in tasks:
             container_id = ContainerID(str(uuid.uuid4()), self._container_id)
             member = _Member(container_id, group, self._effects)
-            # `TaskLife` needs an object with the methods `signal` and `prober` for the task's container. The member
-            # provides them.
             member.life = TaskLife(
                 task, self._clock, member, self._reports.report, has_killing_state=supports_killing_state
             )

@@ -39,7 +39,6 @@ _TAR_BLOCK_BYTES = 512
 
 def fetch(plan: Plan) -> None:
     """Fetch all items of a plan into its directory. Raises FetchError or OSError at the first one that fails."""
-    # All writes go through this object, which refuses paths that lead out of the directory.
     tree = SandboxTree(plan.directory)
     with closing(ProgressWriter()) as progress:
         for item in plan.items:
@@ -51,8 +50,7 @@ def fetch(plan: Plan) -> None:
 def _fetch_item(item: Item, plan: Plan, tree: SandboxTree, progress: ProgressWriter) -> None:
     """Download one URI or copy it from the cache, and unpack it if it is an archive that should be extracted.
 
-    `item.cached` is the path of the file in the agent's cache, or None if the URI must be downloaded. A cached archive
-    is unpacked straight from the cache, without a copy in the sandbox.
+    A cached archive is unpacked straight from the cache, without a copy in the sandbox.
     """
     name = item.output_file or basename(item.uri)
     must_unpack = item.extract and not item.executable and is_archive(name)

@@ -78,10 +78,8 @@ class IngressController:
 
         self._changed = asyncio.Event()
         self._feed = RouteFeed(lambda: self._settings, self._changed)
-        """Fetches the routes from Marathon."""
         self._reporter = IngressReporter(self._feed)
         self._findings = IngressFindings(self._changed)
-        """Tests the served host names and the connections to the tasks, and keeps the results."""
 
         self._supervisor = choose_supervisor(self._settings.run_dir)
         self._haproxy = Haproxy(self._settings.haproxy, self._settings.run_dir, self._supervisor)
@@ -117,8 +115,6 @@ class IngressController:
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
 
         await self._supervisor.install()
-        # Try a small configuration that uses the option. `check_configuration` returns an error message, or "" if
-        # HAProxy accepts the configuration.
         self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TEST_CONFIGURATION)
         if error := await self._haproxy.check_configuration(render_exporter(self._settings.run_dir)):
             log.warning("requests are not counted, because this HAProxy has no Prometheus exporter: %s", error)
@@ -241,8 +237,6 @@ class IngressController:
         Raises HaproxyError if HAProxy still refuses the configuration when nothing more can be left out.
         """
         while haproxy_error := await self._check_configuration(plan, plan.certificates, plan.backends):
-            # Find the routes and certificates that cause the error. The result maps each of these "culprits" to
-            # HAProxy's message.
             culprits = await find_culprits(plan, functools.partial(self._check_configuration, plan))
             has_new_culprit = not culprits.keys() <= self._planner.refused.keys()
             if not has_new_culprit:

@@ -89,7 +89,6 @@ class NamesController:
             lambda: identify_agent(self._settings, self._feed.address_of),
         )
         self._registration = DomainRegistration(settings)
-        """Keeps the cluster's domains registered with systemd-resolved."""
         self._network = NetworkWatch(settings, script=settings_file.with_name("network"))
         self._host_dns = resolv_conf.read_host(settings)
         """The DNS configuration of the host and of Docker."""

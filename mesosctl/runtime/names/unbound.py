@@ -3,8 +3,6 @@
 unbound answers from local data, and listens on a loopback address. Its only client is the DNS forwarder of mesos-names.
 Small updates are sent over unbound's control socket. For a large update, the configuration file is rewritten and
 reloaded.
-
-`Records` maps each DNS name to the set of its records, such as `A 192.0.2.1`.
 """
 
 from __future__ import annotations

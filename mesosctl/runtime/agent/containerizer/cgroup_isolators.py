@@ -123,7 +123,6 @@ class CpuIsolator(CgroupIsolator):
         self._raise_limits_for_reconnect(executor.container_id)
 
     def hand_over(self) -> None:
-        """Prepare the containers for a restart of the agent. This is called when the agent exits."""
         for container_id in list(self._held):
             self._raise_limits_for_reconnect(container_id)
 

@@ -1,8 +1,4 @@
-"""The isolator disk/du, which regularly measures the sandbox of each container and enforces its disk limit.
-
-The agent calls an isolator's methods as a container starts, changes and ends (see `base.Isolator`). Their argument
-`held` has the container's resources. `adopt` takes over a container after the agent has restarted.
-"""
+"""The isolator disk/du, which regularly measures the sandbox of each container and enforces its disk limit."""
 
 from __future__ import annotations
 

@@ -172,7 +172,6 @@ class MesosContainerizer:
         return statistics
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
-        """After a restart of the agent, take over the containers of these executors, and remove all others."""
         for executor in executors:
             self._start_tracking(executor.container_id)
             for isolator in self._isolators:

@@ -36,7 +36,6 @@ class ExecutorLink:
         self._is_reregistration = is_reregistration
 
     def tell(self, event: Event) -> None:
-        """Send an event to the executor."""
         for message in self._translate_event(event):
             self.link.send(message)
 

@@ -128,7 +128,6 @@ class Switchboard(AttachableIO):
         self._output_relays = asyncio.gather(*(self._relay_output(output) for output in self._outputs))
 
     def resize(self, tty: TTYInfo) -> None:
-        """Resize the terminal."""
         if self.is_terminal and self._input_open:
             set_size(self._stdin, tty)
 

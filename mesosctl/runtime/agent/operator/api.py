@@ -44,7 +44,6 @@ _CALLS_WITH_OPTIONAL_ARGUMENTS = frozenset({Call.Type.GET_CONTAINERS, Call.Type.
 class AgentOperatorApi:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
-        # Lets clients that ask for the same large response share the work of building it.
         self._shared_responses = SharedResponses()
 
     def routes(self) -> list[web.RouteDef]:
