@@ -32,7 +32,7 @@ from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
 from mesosctl.runtime.master.validation.operations import validate_offers, validate_operation
 from mesosctl.runtime.master.validation.permissions import validate_creator, validate_permission
-from mesosctl.runtime.master.validation.tasks import compute_executor_resources, validate_task, validate_task_group
+from mesosctl.runtime.master.validation.tasks import validate_task, validate_task_group
 from mesosctl.runtime.protocol.offers import Filters, Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call
@@ -130,17 +130,14 @@ class OfferAcceptor:
 
         copies = self._find_extra_shared_copies([task], left)
         if problem := validate_task(task, framework, agent, left + copies):
-            self._reject_tasks(framework, agent, [task], _Reason.REASON_TASK_INVALID, problem)
+            self._reject_tasks(framework, [task], _Reason.REASON_TASK_INVALID, problem)
             return left
         if problem := self._check_run_permission(framework, task):
-            self._reject_tasks(framework, agent, [task], _Reason.REASON_TASK_UNAUTHORIZED, problem)
+            self._reject_tasks(framework, [task], _Reason.REASON_TASK_UNAUTHORIZED, problem)
             return left
 
         self._state.allocator.add_shared_copies(framework.id, agent.id, copies)
-        is_new_executor = _is_new_executor(task.executor, framework, agent)
-        used = self._record_tasks(framework, agent, [task], task.executor)
-        run = agent_protocol.RunTasks(framework.info, (task,), task.executor, launches_executor=is_new_executor)
-        self._state.send_to_agent(agent, run)
+        used = self._start_tasks(framework, agent, [task], task.executor, group=False)
         return left + copies - used
 
     def _launch_group(
@@ -161,20 +158,15 @@ class OfferAcceptor:
 
         copies = self._find_extra_shared_copies(tasks, left)
         if problem := validate_task_group(tasks, executor, framework, agent, left + copies):
-            self._reject_tasks(framework, agent, tasks, _Reason.REASON_TASK_GROUP_INVALID, problem)
+            self._reject_tasks(framework, tasks, _Reason.REASON_TASK_GROUP_INVALID, problem)
             return left
         for task in tasks:
             if problem := self._check_run_permission(framework, task):
-                self._reject_tasks(framework, agent, tasks, _Reason.REASON_TASK_GROUP_UNAUTHORIZED, problem)
+                self._reject_tasks(framework, tasks, _Reason.REASON_TASK_GROUP_UNAUTHORIZED, problem)
                 return left
 
         self._state.allocator.add_shared_copies(framework.id, agent.id, copies)
-        is_new_executor = _is_new_executor(executor, framework, agent)
-        used = self._record_tasks(framework, agent, tasks, executor)
-        run = agent_protocol.RunTasks(
-            framework.info, tuple(tasks), executor, group=True, launches_executor=is_new_executor
-        )
-        self._state.send_to_agent(agent, run)
+        used = self._start_tasks(framework, agent, tasks, executor, group=True)
         return left + copies - used
 
     def _find_extra_shared_copies(self, tasks: Iterable[TaskInfo], left: Resources) -> Resources:
@@ -211,13 +203,21 @@ class OfferAcceptor:
         is_listed = framework.info.principal in self._state.options.confined_frameworks
         return is_listed and not self._state.make_permit(framework.info).allows("run_tasks", "root")
 
-    def _record_tasks(
-        self, framework: Framework, agent: RegisteredAgent, tasks: Iterable[TaskInfo], executor: ExecutorInfo | None
+    def _start_tasks(
+        self,
+        framework: Framework,
+        agent: RegisteredAgent,
+        tasks: Sequence[TaskInfo],
+        executor: ExecutorInfo | None,
+        *,
+        group: bool,
     ) -> Resources:
-        """Record the tasks, and their executor if it is new. Return the resources that they take."""
+        """Record the tasks, and their executor if it is new, and send them to the agent. Return what they use."""
+        # `executor` is None for a task that only has a command. Each such task gets a new executor.
+        is_new_executor = executor is None or (framework.id, executor.executor_id.value) not in agent.executors
         used = NOTHING
-        if executor and _is_new_executor(executor, framework, agent):
-            executor_resources = compute_executor_resources(executor, framework, agent)
+        if executor and is_new_executor:
+            executor_resources = resources_of(executor.resources)
             self._tasks.add_executor(
                 framework, agent, MasterExecutor(executor, framework.id, agent.id, executor_resources)
             )
@@ -227,6 +227,9 @@ class OfferAcceptor:
             executor_id = executor.executor_id.value if executor else None
             self._tasks.add(framework, agent, MasterTask(task, framework.id, agent.id, executor_id, resources))
             used += resources
+
+        run = agent_protocol.RunTasks(framework.info, tuple(tasks), executor, group, launches_executor=is_new_executor)
+        self._state.send_to_agent(agent, run)
         return used
 
     def _convert_resources(
@@ -275,41 +278,21 @@ class OfferAcceptor:
             tasks: tuple[TaskInfo, ...] = operation.launch.task_infos if operation.launch else ()
             if operation.launch_group:
                 tasks += operation.launch_group.task_group.tasks
-            for task in tasks:
-                status = self._state.make_status(
-                    framework,
-                    task.task_id.value,
-                    task.agent_id.value,
-                    TaskState.TASK_DROPPED,
-                    _Reason.REASON_INVALID_OFFERS,
-                    message,
-                )
-                self._state.send_status_update(framework, status)
-                self._tasks.count_end(framework, status)
+            self._reject_tasks(framework, tasks, _Reason.REASON_INVALID_OFFERS, message, TaskState.TASK_DROPPED)
 
     def _reject_tasks(
         self,
         framework: Framework,
-        agent: RegisteredAgent,
         tasks: Iterable[TaskInfo],
         reason: TaskStatus.Reason,
         message: str,
+        state: TaskState = TaskState.TASK_ERROR,
     ) -> None:
-        """Send the framework a TASK_ERROR for each of these tasks."""
+        """Send the framework a final status for each of these tasks."""
         for task in tasks:
-            status = self._state.make_status(
-                framework, task.task_id.value, task.agent_id.value, TaskState.TASK_ERROR, reason, message
-            )
+            status = self._state.make_status(framework, task.task_id.value, task.agent_id.value, state, reason, message)
             self._state.send_status_update(framework, status)
             self._tasks.count_end(framework, status)
-
-
-def _is_new_executor(executor: ExecutorInfo | None, framework: Framework, agent: RegisteredAgent) -> bool:
-    """Return whether a launch starts a new executor.
-
-    `executor` is None for a task that only has a command. Each such task gets a new executor.
-    """
-    return executor is None or (framework.id, executor.executor_id.value) not in agent.executors
 
 
 def set_allocation_role(operation: Offer.Operation, role: str) -> Offer.Operation:
