@@ -76,14 +76,11 @@ class AgentReconciler:
         """
         if framework := self._state.frameworks.get(framework_id):
             return framework
-        info = infos.get(framework_id)
-        if framework_id in self._state.completed or info is None:
-            completed = self._state.completed.get(framework_id)
-            identifier = completed.framework_id if completed else None
-            if identifier is not None:
-                self._state.send_to_agent(agent, agent_protocol.ShutdownFramework(identifier))
+        if completed := self._state.completed.get(framework_id):
+            self._state.send_to_agent(agent, agent_protocol.ShutdownFramework(completed.framework_id))
             return None
-        return self._frameworks.recover(info)
+        info = infos.get(framework_id)
+        return self._frameworks.recover(info) if info else None
 
     def _reconcile_tasks(
         self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask], was_unreachable: bool
@@ -150,16 +147,8 @@ class AgentReconciler:
         status update.
         """
         unreachable_task = framework.unreachable.pop(report.task.task_id.value, None)
-        task = MasterTask(
-            report.task,
-            framework.id,
-            agent.id,
-            report.executor_id.value if report.executor_id else None,
-            resources_of(report.task.resources),
-            state=report.status.state,
-            statuses=unreachable_task.statuses if unreachable_task else (replace(report.status, data=None),),
-            last_sent_status=report.status,
-        )
+        task = _make_reported_task(agent, report)
+        task.statuses = unreachable_task.statuses if unreachable_task else (replace(report.status, data=None),)
         self._tasks.add(framework, agent, task)
 
         # If the agent was lost before or during a failover, this master has never known the task, so `unreachable_task`
@@ -192,7 +181,7 @@ class AgentReconciler:
 
         tasks: dict[str, list[MasterTask]] = {}
         for report in message.tasks:
-            tasks.setdefault(report.framework_id.value, []).append(_make_ended_task(agent, report))
+            tasks.setdefault(report.framework_id.value, []).append(_make_reported_task(agent, report))
         for framework_id, ended in tasks.items():
             if framework := self._state.frameworks.get(framework_id) or self._state.completed.get(framework_id):
                 framework.add_completed_tasks(ended)
@@ -215,7 +204,7 @@ def _is_end_acknowledged(agent: RegisteredAgent, status: TaskStatus) -> bool:
     return status.state in TERMINAL and status.uuid in agent.acknowledged
 
 
-def _make_ended_task(agent: RegisteredAgent, reported: agent_protocol.RunningTask) -> MasterTask:
+def _make_reported_task(agent: RegisteredAgent, reported: agent_protocol.RunningTask) -> MasterTask:
     return MasterTask(
         reported.task,
         reported.framework_id.value,

@@ -142,7 +142,7 @@ class Agents:
                 log.warning("Agent %s reports other volumes than it had; its disk has been replaced", registered_agent)
             elif registered_agent:
                 message = _with_reservations(message, registered_agent)
-            total = total_resources(message)
+            total = apply_checkpointed(message.agent.resources, message.checkpointed)
         except ResourcesError as error:
             self._refuse(stream, str(error))
             return
@@ -589,8 +589,3 @@ def _with_reservations(message: agent_protocol.Register, known: RegisteredAgent)
     if enlarged != declared:
         info = msgspec.structs.replace(info, resources=enlarged.to_messages())
     return msgspec.structs.replace(message, agent=info, checkpointed=known.checkpointed)
-
-
-def total_resources(message: agent_protocol.Register) -> Resources:
-    """Return the resources of an agent, with its dynamic reservations and volumes. Raises ResourcesError."""
-    return apply_checkpointed(message.agent.resources, message.checkpointed)

@@ -100,16 +100,9 @@ class Offers:
         self.remove(offer)
         self._state.allocator.recover_resources(offer.framework_id, offer.agent_id, offer.resources, filters)
 
-    def rescind(self, offer: MasterOffer, *, recover: bool = True, filters: Filters | None = None) -> None:
-        """Take an offer back and send its framework a RESCIND event.
-
-        Normally the offer's resources are returned to the allocator. Pass `recover=False` to skip that if the agent has
-        already been removed from the allocator.
-        """
-        if recover:
-            self.give_back(offer, filters)
-        else:
-            self.remove(offer)
+    def rescind(self, offer: MasterOffer, *, filters: Filters | None = None) -> None:
+        """Return an offer's resources to the allocator, and send its framework a RESCIND event."""
+        self.give_back(offer, filters)
 
         event = Event.Rescind(offer_id=OfferID(offer.id))
         framework = self._state.frameworks[offer.framework_id]

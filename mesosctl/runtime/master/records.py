@@ -328,7 +328,8 @@ class RegisteredAgent:
 
     @property
     def pid(self) -> str:
-        return format_agent_pid(self.ip, self.info.port)
+        """The address of the agent's process in the form that Apache Mesos calls a PID."""
+        return f"slave(1)@{format_host_and_port(self.ip, self.info.port)}"
 
     @property
     def active(self) -> bool:
@@ -380,11 +381,6 @@ class RegisteredAgent:
         else:
             self.used.pop(framework.id, None)
         framework.used = framework.used - resources
-
-
-def format_agent_pid(ip: str, port: int) -> str:
-    """Return the address of an agent's process in the form that Apache Mesos calls a PID."""
-    return f"slave(1)@{format_host_and_port(ip, port)}"
 
 
 @dataclass(frozen=True)

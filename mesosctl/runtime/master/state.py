@@ -32,6 +32,17 @@ from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.timings import Timings
 
+_PARTITION_AWARE_STATES = frozenset(
+    {
+        TaskState.TASK_DROPPED,
+        TaskState.TASK_UNREACHABLE,
+        TaskState.TASK_GONE,
+        TaskState.TASK_GONE_BY_OPERATOR,
+        TaskState.TASK_UNKNOWN,
+    }
+)
+"""The task states that only frameworks with the PARTITION_AWARE capability understand."""
+
 
 class MasterTimings:
     """Durations of the parts of the master that may take long."""
@@ -54,7 +65,7 @@ class State:
         self.clock = clock
         self.allocator = allocator
         self.emit = emit
-        self.changed: Callable[[Change], None] = _ignore_change
+        self.changed: Callable[[Change], None] = lambda change: None
         """A callback that announces a change, such as a new task, to the subscribers of the operator API."""
         self.registrar = Registrar(emit, clock)
 
@@ -174,9 +185,11 @@ class State:
         Unlike a status from an agent, this status needs no acknowledgement. If the framework does not understand
         `state`, the status has TASK_LOST instead.
         """
+        if state in _PARTITION_AWARE_STATES and not framework.has_capability(Capability.PARTITION_AWARE):
+            state = TaskState.TASK_LOST
         return TaskStatus(
             task_id=TaskID(task_id),
-            state=adapt_state_to_framework(framework, state),
+            state=state,
             source=TaskStatus.Source.SOURCE_MASTER,
             reason=reason,
             message=message,
@@ -201,29 +214,6 @@ class State:
         return number
 
 
-def _ignore_change(change: Change) -> None:
-    """Ignore a change, because no operator is subscribed."""
-
-
 def machine_key(machine_id: MachineID) -> tuple[str, str]:
     """Return the identity of a machine: its hostname in lower case, and its address."""
     return (machine_id.hostname or "").lower(), machine_id.ip or ""
-
-
-_PARTITION_AWARE_STATES = frozenset(
-    {
-        TaskState.TASK_DROPPED,
-        TaskState.TASK_UNREACHABLE,
-        TaskState.TASK_GONE,
-        TaskState.TASK_GONE_BY_OPERATOR,
-        TaskState.TASK_UNKNOWN,
-    }
-)
-"""The task states that only frameworks with the PARTITION_AWARE capability understand."""
-
-
-def adapt_state_to_framework(framework: Framework, state: TaskState) -> TaskState:
-    """Return `state` if the framework understands it, and TASK_LOST otherwise."""
-    if state in _PARTITION_AWARE_STATES and not framework.has_capability(Capability.PARTITION_AWARE):
-        return TaskState.TASK_LOST
-    return state

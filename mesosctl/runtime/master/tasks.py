@@ -43,13 +43,6 @@ class MasterTasks:
         agent.executors[framework.id, executor.id] = executor
         agent.add_used_resources(framework, executor.resources)
 
-    def _free_resources(self, task: MasterTask, *, recover: bool) -> None:
-        """Stop counting a task's resources as used. If `recover` is true, also give them back to the allocator."""
-        framework, agent = self._state.frameworks[task.framework_id], self._state.agents[task.agent_id]
-        agent.subtract_used_resources(framework, task.resources)
-        if recover:
-            self._state.allocator.recover_resources(framework.id, agent.id, task.resources)
-
     def mark_completed(self, task: MasterTask) -> None:
         """Move a task to its framework's completed tasks. Call this once the scheduler knows of the task's end."""
         agent = self._state.agents[task.agent_id]
@@ -117,7 +110,10 @@ class MasterTasks:
         task.statuses = (*earlier_statuses, msgspec.structs.replace(status, data=None))
 
         if was_running and (task.ended or task.state is TaskState.TASK_UNREACHABLE):
-            self._free_resources(task, recover=recover)
+            framework, agent = self._state.frameworks[task.framework_id], self._state.agents[task.agent_id]
+            agent.subtract_used_resources(framework, task.resources)
+            if recover:
+                self._state.allocator.recover_resources(framework.id, agent.id, task.resources)
         if was_running and task.ended:
             self.count_end(self._state.frameworks[task.framework_id], latest)
         if task.state is not previous_state:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.protocol.basics import FrameworkID
-from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.runtime.protocol.wire import WireMessage
@@ -46,13 +45,6 @@ def translate_event(event: Event, framework_id: FrameworkID, master_pid: str) ->
     if event.error:
         return messages.FrameworkErrorMessage(message=event.error.message)
     return None
-
-
-def make_registered_message(framework_id: FrameworkID, master: MasterInfo, *, again: bool) -> WireMessage:
-    """Return the answer to a driver's registration. Set `again` if the driver knows that it was registered before."""
-    if again:
-        return messages.FrameworkReregisteredMessage(framework_id=framework_id, master_info=master)
-    return messages.FrameworkRegisteredMessage(framework_id=framework_id, master_info=master)
 
 
 def _translate_status_update(status: TaskStatus, framework_id: FrameworkID, master_pid: str) -> WireMessage:

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.libprocess.link import Link
-from mesosctl.runtime.libprocess.messages import RescindResourceOfferMessage
-from mesosctl.runtime.master.drivers.events import make_registered_message, translate_event
+from mesosctl.runtime.master.drivers.events import translate_event
 from mesosctl.runtime.protocol.basics import FrameworkID, OfferID
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.scheduler import Event
@@ -33,14 +33,15 @@ class DriverStream:
     def send_registered(self, *, again: bool) -> None:
         """Tell the driver that it is registered."""
         assert self.framework_id
-        self.link.send(make_registered_message(self.framework_id, self._master, again=again))
+        message_type = messages.FrameworkReregisteredMessage if again else messages.FrameworkRegisteredMessage
+        self.link.send(message_type(framework_id=self.framework_id, master_info=self._master))
 
     def retire(self, offer_ids: Iterable[str]) -> None:
         """Rescind these offers, and ignore all later events. Called when a new stream for the same driver takes
         over.
         """
         for offer_id in offer_ids:
-            self.link.send(RescindResourceOfferMessage(offer_id=OfferID(offer_id)))
+            self.link.send(messages.RescindResourceOfferMessage(offer_id=OfferID(offer_id)))
         self._is_replaced = True
 
     def tell(self, event: Event) -> None:
