@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.master.allocator.options import AllocatorOptions
+from mesosctl.runtime.master.validation.frameworks import validate_role
 from mesosctl.runtime.protocol.basics import RateLimits
 from mesosctl.runtime.protocol.codec import decode
-from mesosctl.runtime.resources import ResourcesError, check_role
 
 
 def parse_allocation_options(flags: MasterFlags) -> AllocatorOptions:
@@ -63,10 +63,8 @@ def parse_weights(text: str | None) -> dict[str, float]:
 
 
 def _check_role(role: str) -> None:
-    try:
-        check_role(role)
-    except ResourcesError as error:
-        raise ValueError(f"Invalid role '{role}': {error}") from None
+    if problem := validate_role(role):
+        raise ValueError(f"Invalid role '{role}': {problem}")
 
 
 def _parse_amounts(text: str) -> dict[str, float]:

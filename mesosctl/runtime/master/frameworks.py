@@ -22,11 +22,10 @@ from mesosctl.runtime.master.actions import (
 )
 from mesosctl.runtime.master.allocator.constraints import compile_constraints
 from mesosctl.runtime.master.offers import Offers
-from mesosctl.runtime.master.records import Framework, MasterTask
+from mesosctl.runtime.master.records import Framework, MasterTask, get_framework_roles
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
 from mesosctl.runtime.master.validation.frameworks import (
-    get_framework_roles,
     has_unknown_role,
     validate_framework,
     validate_framework_update,

@@ -13,10 +13,11 @@ from collections.abc import Iterable, Mapping
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.registrar import Record, RecordKind, RegistryChange
 from mesosctl.runtime.master.state import State
+from mesosctl.runtime.master.validation.frameworks import validate_role
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.quota import QuotaConfig, QuotaInfo, QuotaRequest, QuotaStatus
 from mesosctl.runtime.protocol.resources import Resource, Value
-from mesosctl.runtime.resources import Quantities, Resources, ResourcesError, check_role
+from mesosctl.runtime.resources import Quantities, Resources, ResourcesError
 from mesosctl.runtime.resources.amounts import format_scalar, to_thousandths
 from mesosctl.runtime.resources.roles import is_below
 
@@ -180,10 +181,8 @@ def find_config_problem(config: QuotaConfig) -> str | None:
 
     A config is invalid if it has an invalid role name, an invalid amount, or a guarantee above its limit.
     """
-    try:
-        check_role(config.role)
-    except ResourcesError as error:
-        return f"Invalid 'QuotaConfig.role': {error}"
+    if problem := validate_role(config.role):
+        return f"Invalid 'QuotaConfig.role': {problem}"
 
     for field, scalars in (("guarantees", config.guarantees), ("limits", config.limits)):
         for name, scalar in scalars.items():
@@ -225,10 +224,8 @@ def _find_request_problem(request: QuotaRequest) -> str | None:
     """
     if request.role is None:
         return "QuotaInfo must specify a role"
-    try:
-        check_role(request.role)
-    except ResourcesError as error:
-        return f"QuotaInfo with invalid role: {error}"
+    if problem := validate_role(request.role):
+        return f"QuotaInfo with invalid role: {problem}"
 
     if not request.guarantee:
         return "QuotaInfo with empty 'guarantee'"

@@ -215,9 +215,7 @@ class Framework:
 
     @property
     def roles(self) -> tuple[str, ...]:
-        if self.has_capability(Capability.MULTI_ROLE):
-            return self.info.roles
-        return (self.info.role or "*",)
+        return get_framework_roles(self.info)
 
     def has_capability(self, capability: Capability) -> bool:
         return any(declared.type is capability for declared in self.info.capabilities)
@@ -248,6 +246,14 @@ class Framework:
         while len(self.unreachable) > self.max_unreachable:
             oldest_id = next(iter(self.unreachable))
             del self.unreachable[oldest_id]
+
+
+def is_multi_role(info: FrameworkInfo) -> bool:
+    return any(capability.type is Capability.MULTI_ROLE for capability in info.capabilities)
+
+
+def get_framework_roles(info: FrameworkInfo) -> tuple[str, ...]:
+    return info.roles if is_multi_role(info) else (info.role or "*",)
 
 
 def _last_status_time(task: MasterTask) -> float:

@@ -13,9 +13,9 @@ from collections.abc import Iterable
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.registrar import Record, RecordKind, RegistryChange
 from mesosctl.runtime.master.state import State
+from mesosctl.runtime.master.validation.frameworks import validate_role
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import WeightInfo
-from mesosctl.runtime.resources import ResourcesError, check_role
 
 WEIGHTS = RecordKind("weights", WeightInfo)
 """The weight records in the registry, keyed by role."""
@@ -41,10 +41,8 @@ class Weights:
         new_weights: dict[str, float] = {}
         for info in infos:
             role = (info.role or "").strip()
-            try:
-                check_role(role)
-            except ResourcesError as error:
-                raise Refusal(400, f"{_ERROR_PREFIX}: Invalid role '{role}': {error}") from None
+            if problem := validate_role(role):
+                raise Refusal(400, f"{_ERROR_PREFIX}: Invalid role '{role}': {problem}")
             if not self._state.options.admits_role(role):
                 raise Refusal(400, f"{_ERROR_PREFIX}: Unknown role '{role}'")
             if not 0 < info.weight < math.inf:

@@ -15,11 +15,11 @@ from typing import NamedTuple
 
 from mesosctl.runtime.agent_protocol import Withheld
 from mesosctl.runtime.master.allocator.constraints import Constraints, excludes
+from mesosctl.runtime.master.records import get_framework_roles
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.resources import Quantities, Resources
 from mesosctl.runtime.resources.kinds import ResourceKind
-from mesosctl.runtime.resources.roles import UNRESERVED
 from mesosctl.runtime.resources.withheld import without_withheld
 
 _Capability = FrameworkInfo.Capability.Type
@@ -80,10 +80,7 @@ class FrameworkAccount:
         """
 
         self._capabilities = {capability.type for capability in info.capabilities}
-        if _Capability.MULTI_ROLE in self._capabilities:
-            self.roles = frozenset(info.roles)
-        else:
-            self.roles = frozenset((info.role or UNRESERVED,))
+        self.roles = frozenset(get_framework_roles(info))
 
         self._minimum: dict[str, list[Quantities]] = {}
         for role, filters in info.offer_filters.items():

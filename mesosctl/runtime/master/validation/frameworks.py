@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from mesosctl.runtime.master.options import MasterOptions
-from mesosctl.runtime.master.records import Capability, Framework
+from mesosctl.runtime.master.records import Framework, get_framework_roles, is_multi_role
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.resources import ResourcesError, check_role
 
@@ -78,30 +78,17 @@ def validate_framework_update(old: FrameworkInfo, new: FrameworkInfo) -> str | N
     return None
 
 
-def get_framework_roles(info: FrameworkInfo) -> tuple[str, ...]:
-    """Return a framework's roles.
-
-    A framework with the MULTI_ROLE capability lists them in `roles`. Any other framework has the single role in `role`,
-    which defaults to "*".
-    """
-    return info.roles if _is_multi_role(info) else (info.role or "*",)
-
-
 def has_unknown_role(framework: Framework, roles: Iterable[str]) -> bool:
     """Return whether any of the roles in a REVIVE or SUPPRESS call is invalid, or is not a role of the framework."""
-    return any(_validate_role(role) or role not in framework.roles for role in roles)
-
-
-def _is_multi_role(info: FrameworkInfo) -> bool:
-    return any(capability.type is Capability.MULTI_ROLE for capability in info.capabilities)
+    return any(validate_role(role) or role not in framework.roles for role in roles)
 
 
 def _validate_roles(info: FrameworkInfo) -> str | None:
     """Require valid, distinct roles in the right field: `roles` for a MULTI_ROLE framework, and otherwise `role`."""
-    if not _is_multi_role(info):
+    if not is_multi_role(info):
         if info.roles:
             return "'FrameworkInfo.roles' must not be set when the framework is not MULTI_ROLE capable"
-        problem = _validate_role(info.role or "*")
+        problem = validate_role(info.role or "*")
         return f"'FrameworkInfo.role' is not a valid role: {problem}" if problem else None
 
     if info.role is not None:
@@ -109,12 +96,12 @@ def _validate_roles(info: FrameworkInfo) -> str | None:
     if duplicates := sorted(role for role, count in Counter(info.roles).items() if count > 1):
         return f"'FrameworkInfo.roles' contains duplicate items: {{ {', '.join(duplicates)} }}"
     for role in info.roles:
-        if problem := _validate_role(role):
+        if problem := validate_role(role):
             return f"'FrameworkInfo.roles' contains invalid role: {problem}"
     return None
 
 
-def _validate_role(role: str) -> str | None:
+def validate_role(role: str) -> str | None:
     try:
         check_role(role)
     except ResourcesError as error:

@@ -7,7 +7,7 @@ the same order as in Mesos.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from mesosctl.runtime.master.records import NOTHING, Framework, RegisteredAgent, resources_of
 from mesosctl.runtime.master.validation.checks import validate_check, validate_health_check
@@ -114,27 +114,20 @@ def compute_executor_resources(executor: ExecutorInfo, framework: Framework, age
 
 def _validate_common_fields(task: TaskInfo, framework: Framework, agent: RegisteredAgent) -> str | None:
     """Run the checks that apply both to a single task and to a member of a task group, and return the first problem."""
-    checks: tuple[Callable[[], str | None], ...] = (
-        lambda: validate_id(task.task_id.value),
-        lambda: _validate_unique_id(task, framework),
-        lambda: _validate_agent_id(task, agent),
-        lambda: _validate_durations(task),
-        lambda: _add_prefix("Task uses invalid check: ", validate_check(task.check) if task.check else None),
-        lambda: _add_prefix(
-            "Task uses invalid health check: ",
-            validate_health_check(task.health_check) if task.health_check else None,
-        ),
-        lambda: "Task uses no resources" if not task.resources else None,
-        lambda: _validate_resources(task.resources, "Task", "task"),
-        lambda: _add_prefix("Task's `CommandInfo` is invalid: ", _validate_command(task.command)),
-        lambda: _add_prefix("Task's `ContainerInfo` is invalid: ", _validate_container(task.container)),
-        lambda: _validate_limits(task),
+    return (
+        validate_id(task.task_id.value)
+        or _validate_unique_id(task, framework)
+        or _validate_agent_id(task, agent)
+        or _validate_durations(task)
+        or _add_prefix("Task uses invalid check: ", validate_check(task.check) if task.check else None)
+        or _add_prefix(
+            "Task uses invalid health check: ", validate_health_check(task.health_check) if task.health_check else None
+        )
+        or (_validate_resources(task.resources, "Task") if task.resources else "Task uses no resources")
+        or _add_prefix("Task's `CommandInfo` is invalid: ", _validate_command(task.command))
+        or _add_prefix("Task's `ContainerInfo` is invalid: ", _validate_container(task.container))
+        or _validate_limits(task)
     )
-
-    for check in checks:
-        if problem := check():
-            return problem
-    return None
 
 
 def _add_prefix(prefix: str, problem: str | None) -> str | None:
@@ -164,11 +157,11 @@ def _validate_durations(task: TaskInfo) -> str | None:
     return None
 
 
-def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_owner: str) -> str | None:
+def _validate_resources(resources: tuple[Resource, ...], owner: str) -> str | None:
     """Require valid resources that are all allocated to one role.
 
     No resource name, such as `cpus`, may appear both as revocable and as non-revocable. `owner` is "Task" or "Executor"
-    for the messages, and `lowercase_owner` is the same word in lower case.
+    for the messages.
     """
     try:
         resources_of(resources)
@@ -179,7 +172,7 @@ def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_o
     if len(roles) > 1:
         first, second, *_ = sorted(str(role) for role in roles)
         return (
-            f"Invalid {lowercase_owner} resources: The resources have multiple allocation roles"
+            f"Invalid {owner.lower()} resources: The resources have multiple allocation roles"
             f" ('{second}' and '{first}') but only one allocation role is allowed"
         )
 
@@ -325,7 +318,7 @@ def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: Regi
             f" vs Expected: {framework.id})"
         )
 
-    if problem := _validate_resources(executor.resources, "Executor", "executor"):
+    if problem := _validate_resources(executor.resources, "Executor"):
         return problem
 
     running = agent.executors.get((framework.id, executor.executor_id.value))
