@@ -88,7 +88,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
 
     views: dict[str, View] = {
         "/state": lambda state, query, permit: make_state_view(
-            state, describe_version(), flags if permit.allows("view_flags") else None, LazyList
+            state, describe_version(), flags if permit.allows("view_flags") else None
         ),
         "/state-summary": lambda state, query, permit: make_summary_view(state),
         "/slaves": _build_agents_view,
@@ -151,17 +151,11 @@ def _build_agents_view(state: State, query: Mapping[str, str], permit: Permit) -
 def _build_frameworks_view(state: State, query: Mapping[str, str], permit: Permit) -> object:
     """Return the JSON of `/frameworks`: the current and the completed frameworks."""
     requested_id = query.get("framework_id")
+    current = [framework for framework in state.frameworks.values() if requested_id in (None, framework.id)]
+    completed = [framework for framework in state.completed.values() if requested_id in (None, framework.id)]
     return {
-        "frameworks": [
-            make_framework_view(framework, LazyList)
-            for framework in state.frameworks.values()
-            if requested_id in (None, framework.id)
-        ],
-        "completed_frameworks": [
-            make_framework_view(framework, LazyList)
-            for framework in state.completed.values()
-            if requested_id in (None, framework.id)
-        ],
+        "frameworks": [make_framework_view(framework) for framework in current],
+        "completed_frameworks": [make_framework_view(framework) for framework in completed],
         "unregistered_frameworks": [],
     }
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import msgspec
 import pytest
 
 from mesosctl.runtime import agent_news, agent_protocol
+from mesosctl.runtime.http.pieces import json_parts
 from mesosctl.runtime.master.views.overview import make_state_view
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
@@ -169,7 +171,8 @@ def test_agents_tell_a_new_master_what_has_ended(cluster: Cluster) -> None:
     assert [each.id for each in completed] == ["t0", "t1"]
     after.send("a1", agent_protocol.History(ended[::-1]))
     after.send("a1", agent_protocol.History(ended[:3]))
-    (framework,) = make_state_view(after.master.state, {}, None)["frameworks"]
+    parts = asyncio.run(json_parts(make_state_view(after.master.state, {}, None)))
+    (framework,) = msgspec.json.decode(b"".join(parts))["frameworks"]
     told = [(each["id"], each["slave_id"], each["state"]) for each in framework["completed_tasks"]]
     assert told == [(f"t{number}", AGENT, "TASK_FINISHED") for number in (2, 3, 4)]
     assert after.take("s1", "UPDATE") == []

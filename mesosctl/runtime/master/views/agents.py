@@ -5,14 +5,10 @@ The keys are the same as in Apache Mesos.
 
 from __future__ import annotations
 
-from typing import Any
-
 from mesosctl.runtime.master.records import NOTHING, RegisteredAgent
 from mesosctl.runtime.master.views.frameworks import sum_offered_resources
 from mesosctl.runtime.resources import Form, Resources, summarize_resources
-from mesosctl.runtime.views import attributes_view, reservations_view
-
-Json = dict[str, Any]
+from mesosctl.runtime.views import Json, attributes_view, reservations_view
 
 
 def make_agent_view(agent: RegisteredAgent) -> Json:

@@ -5,14 +5,13 @@ The keys are the same as in Apache Mesos.
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Iterable
 
-from mesosctl.runtime.http.pieces import ListMaker, map_at_once
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.master.records import Capability, Framework, MasterOffer
 from mesosctl.runtime.master.views.tasks import make_executor_view, make_task_view
 from mesosctl.runtime.resources import Resources, summarize_resources
-
-Json = dict[str, Any]
+from mesosctl.runtime.views import Json
 
 
 def make_framework_summary(framework: Framework) -> Json:
@@ -39,13 +38,8 @@ def make_framework_summary(framework: Framework) -> Json:
     return view
 
 
-def make_framework_view(framework: Framework, make_list: ListMaker = map_at_once) -> Json:
-    """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
-
-    `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
-    list immediately. A caller can pass `LazyList` instead, which builds the entries only while the response is being
-    encoded.
-    """
+def make_framework_view(framework: Framework) -> Json:
+    """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors."""
     info = framework.info
     view = make_framework_summary(framework)
     view |= {
@@ -65,11 +59,11 @@ def make_framework_view(framework: Framework, make_list: ListMaker = map_at_once
         view["role"] = framework.roles[0]
 
     view |= {
-        "tasks": make_list(make_task_view, framework.tasks.values()),
-        "unreachable_tasks": make_list(make_task_view, framework.unreachable.values()),
-        "completed_tasks": make_list(make_task_view, framework.completed),
-        "offers": make_list(_make_offer_view, framework.offers.values()),
-        "executors": make_list(make_executor_view, framework.executors.values()),
+        "tasks": LazyList(make_task_view, framework.tasks.values()),
+        "unreachable_tasks": LazyList(make_task_view, framework.unreachable.values()),
+        "completed_tasks": LazyList(make_task_view, framework.completed),
+        "offers": LazyList(_make_offer_view, framework.offers.values()),
+        "executors": LazyList(make_executor_view, framework.executors.values()),
         "offer_constraints": framework.offer_constraints,
     }
     if info.labels:
@@ -77,7 +71,7 @@ def make_framework_view(framework: Framework, make_list: ListMaker = map_at_once
     return view
 
 
-def sum_offered_resources(offers: Any) -> Resources:
+def sum_offered_resources(offers: Iterable[MasterOffer]) -> Resources:
     return Resources.total(offer.resources for offer in offers)
 
 

@@ -8,17 +8,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 from itertools import chain
-from typing import Any
 
-from mesosctl.runtime.http.pieces import LazyList, ListMaker, map_at_once, map_in_turns, run_in_turn
+from mesosctl.runtime.http.pieces import LazyList, map_in_turns, run_in_turn
 from mesosctl.runtime.master.records import Framework, MasterTask, RegisteredAgent
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.views.agents import make_agent_view, make_recovered_agent_view
 from mesosctl.runtime.master.views.frameworks import make_framework_summary, make_framework_view
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.tasks import TaskState
-
-Json = dict[str, Any]
+from mesosctl.runtime.views import Json
 
 _COUNTED_STATES = (
     TaskState.TASK_STAGING,
@@ -35,16 +33,10 @@ _COUNTED_STATES = (
 """The task states for which `/state-summary` reports a count."""
 
 
-def make_state_view(
-    state: State, version: Json, flags: Mapping[str, str] | None, make_list: ListMaker = map_at_once
-) -> Json:
+def make_state_view(state: State, version: Json, flags: Mapping[str, str] | None) -> Json:
     """Return the response of `/state`: the master itself, its agents, and its frameworks with their tasks.
 
     `version` is the response of `/version`. `flags` has the master's flags, or is None if the caller may not see them.
-
-    `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
-    list immediately. A caller can pass `LazyList` instead, which builds the entries only while the response is being
-    encoded.
     """
     info = state.options.info
     view = version | {
@@ -66,10 +58,10 @@ def make_state_view(
         view["flags"] = flags
 
     return view | {
-        "slaves": make_list(make_agent_view, state.agents.values()),
-        "recovered_slaves": make_list(make_recovered_agent_view, state.recovered.values()),
-        "frameworks": [make_framework_view(framework, make_list) for framework in state.frameworks.values()],
-        "completed_frameworks": [make_framework_view(framework, make_list) for framework in state.completed.values()],
+        "slaves": LazyList(make_agent_view, state.agents.values()),
+        "recovered_slaves": LazyList(make_recovered_agent_view, state.recovered.values()),
+        "frameworks": [make_framework_view(framework) for framework in state.frameworks.values()],
+        "completed_frameworks": [make_framework_view(framework) for framework in state.completed.values()],
         "orphan_tasks": [],
         "unregistered_frameworks": [],
     }

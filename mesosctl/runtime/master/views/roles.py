@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
 
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.pieces import batches, map_in_turns
@@ -19,8 +18,8 @@ from mesosctl.runtime.master.views.frameworks import sum_offered_resources
 from mesosctl.runtime.protocol.resources import Value
 from mesosctl.runtime.resources import Quantities, Resources, count_resources
 from mesosctl.runtime.resources.roles import is_below
+from mesosctl.runtime.views import Json
 
-Json = dict[str, Any]
 _BATCH_SIZE = 100
 """How many `Resources` are added up in one step. Other requests can be served between steps."""
 

@@ -8,21 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from heapq import merge
 from itertools import islice
-from typing import Any
 
-from mesosctl.runtime import views
 from mesosctl.runtime.http.pieces import LazyList, batches, map_in_turns, run_in_turn
 from mesosctl.runtime.master.records import MasterExecutor, MasterTask
 from mesosctl.runtime.resources import summarize_resources
 from mesosctl.runtime.secret_values import redact_secrets
+from mesosctl.runtime.views import Json, task_view
 
-Json = dict[str, Any]
 _BATCH_SIZE = 1000
 """How many tasks are sorted in one step. Other requests can be served between steps."""
 
 
 def make_task_view(task: MasterTask) -> Json:
-    return views.task_view(task.info, task.framework_id, task.executor_id, task.state, task.resources, task.statuses)
+    return task_view(task.info, task.framework_id, task.executor_id, task.state, task.resources, task.statuses)
 
 
 def make_executor_view(executor: MasterExecutor) -> Json:
