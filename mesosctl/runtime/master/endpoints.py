@@ -30,7 +30,7 @@ from mesosctl.runtime.http.system import system_metrics
 from mesosctl.runtime.master.agent_files import agent_proxy_routes
 from mesosctl.runtime.master.agent_usage import agent_usage_route
 from mesosctl.runtime.master.operator import older
-from mesosctl.runtime.master.operator.api import MasterOperatorApi
+from mesosctl.runtime.master.operator.api import operator_api_route
 from mesosctl.runtime.master.operator.context import MasterContext
 from mesosctl.runtime.master.operator.subscribers import Subscribers
 from mesosctl.runtime.master.records import MasterTask
@@ -104,7 +104,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
         *add_json_aliases(view_routes, "/state", "/tasks", "/roles"),
         web.route(hdrs.METH_ANY, "/redirect", partial(_redirect_to_this_master, state)),
         *common_routes(context),
-        *MasterOperatorApi(context).routes(),
+        operator_api_route(context),
         # The operator endpoints that predate `/api/v1`.
         *older.build_routes(context),
         *page_routes("master"),

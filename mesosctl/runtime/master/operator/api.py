@@ -41,16 +41,10 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
 """The function that answers each type of call, collected from the modules of this package."""
 
 
-class MasterOperatorApi:
-    def __init__(self, context: MasterContext) -> None:
-        self._context = context
-        self._shared_responses = SharedResponses()
-        """Lets clients that ask for the same large response share the work of building it."""
+def operator_api_route(master_context: MasterContext) -> web.RouteDef:
+    shared_responses = SharedResponses()
 
-    def routes(self) -> list[web.RouteDef]:
-        return [web.post("/api/v1", self.handle)]
-
-    async def handle(self, request: web.Request) -> web.StreamResponse:
+    async def handle(request: web.Request) -> web.StreamResponse:
         """Decode, authorize and validate an operator's call, and answer it.
 
         SUBSCRIBE is answered with a stream of events that lasts until the client disconnects.
@@ -62,7 +56,7 @@ class MasterOperatorApi:
             raise Refusal(400, f"Failed to validate master::Call: {problem}")
 
         response_type = response_media(request.headers.get(hdrs.ACCEPT))
-        context = self._context.with_permit(permit_of(request))
+        context = master_context.with_permit(permit_of(request))
         # The body is already decoded. `read_body` is used only because it runs the check in a thread if the body is
         # large.
         await read_body(request, lambda _: check_limits(call, context.master.state.options.limits))
@@ -75,5 +69,7 @@ class MasterOperatorApi:
         if call.type is None or function is None:
             raise not_implemented()
         return await respond_to_call(
-            request, partial(function, context, call), response_type, call.type, self._shared_responses
+            request, partial(function, context, call), response_type, call.type, shared_responses
         )
+
+    return web.post("/api/v1", handle)

@@ -68,13 +68,8 @@ def build_agent_message(agent: RegisteredAgent) -> Response.GetAgents.Agent:
 def build_framework_message(framework: Framework, state: State) -> Response.GetFrameworks.Framework:
     """Return the full message for a framework, including its offers, inverse offers and resources."""
     outstanding_offers = framework.offers.values()
-    return Response.GetFrameworks.Framework(
-        framework_info=framework.info,
-        active=framework.active,
-        connected=framework.connected,
-        recovered=framework.recovered,
-        registered_time=to_time_info(framework.registered),
-        reregistered_time=to_time_info(framework.reregistered or framework.registered),
+    return msgspec.structs.replace(
+        build_short_framework_message(framework),
         unregistered_time=to_time_info(framework.unregistered) if framework.unregistered else None,
         offers=make_lazy_list(
             partial(_build_operator_offer, framework),

@@ -50,9 +50,6 @@ class Subscriber(NamedTuple):
     media: MediaType
     permit: Permit
 
-    def send(self, event: Event) -> None:
-        self.stream.send(encode(event, self.media))
-
 
 class Subscribers:
     """The clients that are subscribed to the master's events."""
@@ -110,15 +107,10 @@ class Subscribers:
             if subscriber in self._subscribers:
                 self._subscribers.remove(subscriber)
 
-    def close(self) -> None:
-        """Close all streams."""
-        for subscriber in self._subscribers:
-            subscriber.stream.close()
-
     def _send_heartbeat(self, subscriber: Subscriber) -> None:
         """Send a heartbeat and schedule the next one, until the subscriber's stream is closed."""
         if not subscriber.stream.closed:
-            subscriber.send(_HEARTBEAT)
+            subscriber.stream.send(encode(_HEARTBEAT, subscriber.media))
             self._clock.after(self._heartbeat_interval, lambda: self._send_heartbeat(subscriber))
 
 
