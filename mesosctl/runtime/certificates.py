@@ -8,9 +8,9 @@ modules inside a `with defer_loading_certificates()` block (see `imports.py`).
 from __future__ import annotations
 
 import ssl
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, Protocol, cast
+from typing import Any
 
 
 class _LazyContext(ssl.SSLContext):
@@ -27,12 +27,6 @@ class _LazyContext(ssl.SSLContext):
     def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
         _load_certificates(self)
         return self.wrap_socket(*arguments, **options)
-
-
-class _ContextClass(Protocol):
-    """Describes the class `ssl.SSLContext` to the type checker, which would not let us replace one of its methods."""
-
-    set_default_verify_paths: Callable[[ssl.SSLContext], None]
 
 
 def _load_certificates(context: ssl.SSLContext) -> None:
@@ -53,7 +47,7 @@ def _make_lazy(context: ssl.SSLContext) -> None:
 @contextmanager
 def defer_loading_certificates() -> Iterator[None]:
     """Make the TLS contexts that are created in this block load the system's certificates only when first used."""
-    context_class = cast(_ContextClass, ssl.SSLContext)
+    context_class: Any = ssl.SSLContext  # the type checker would not let us replace a method
     context_class.set_default_verify_paths = _make_lazy
     try:
         yield

@@ -34,7 +34,7 @@ def create_application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Appli
     app = create_limited_application(CALL_LIMITS, [_keep_last_headers, _convert_errors_to_text])
     for route in routes:
         # The limits are not among the middlewares, because they must follow those that the caller appends.
-        handler = partial(_call_within_limits, route.handler)
+        handler = partial(enforce_limits, handler=route.handler)
         for path in (route.path, prefix + route.path):
             web.RouteDef(route.method, path, handler, route.kwargs).register(app.router)
     # As in Mesos, a path with surplus slashes or extra segments still finds its route.
@@ -99,10 +99,6 @@ def create_site(
     protocol = partial(FirstLine, runner.server, receive, connections) if receive else runner.server
     plain: MayBePlain | None = (lambda connection: True) if tls and tls.plain_too else may_be_plain
     return ListeningPort(runner, protocol, (ip, port), connections, tls.server if tls else None, plain)
-
-
-async def _call_within_limits(handler: Handler, request: web.Request) -> web.StreamResponse:
-    return await enforce_limits(request, handler)
 
 
 @web.middleware

@@ -46,32 +46,24 @@ class RecordStream:
 
         The size is 0 for a record that was sent while the client was idle.
         """
-        self._closed = False
-        self._transport: asyncio.Transport | None = None
-        self._abort_timer: asyncio.TimerHandle | None = None
-
-    @property
-    def closed(self) -> bool:
-        return self._closed
-
-    @property
-    def transport(self) -> asyncio.Transport | None:
+        self.closed = False
+        self.transport: asyncio.Transport | None = None
         """The client's connection, while `run` is running."""
-        return self._transport
+        self._abort_timer: asyncio.TimerHandle | None = None
 
     def send(self, record: bytes) -> None:
         """Queue a record for the client, or drop it if the stream is closed.
 
         If the client is too far behind, it is disconnected instead.
         """
-        if self._closed:
+        if self.closed:
             return
 
         if self._waiting_bytes > self._max_waiting_bytes:
             log.warning("Disconnecting a client that is not reading: %d bytes are queued for it", self._waiting_bytes)
             self.close()
-            if self._transport:
-                self._transport.abort()
+            if self.transport:
+                self.transport.abort()
             return
 
         counted_bytes = 0 if self._is_idle else len(record)
@@ -81,8 +73,8 @@ class RecordStream:
 
     def close(self) -> None:
         """End the stream after the queued records, provided that the client reads them in time. Idempotent."""
-        if not self._closed:
-            self._closed = True
+        if not self.closed:
+            self.closed = True
             self._records.put_nowait(None)
             self._schedule_abort()
 
@@ -104,8 +96,8 @@ class RecordStream:
 
         try:
             with contextlib.suppress(ConnectionError):
-                self._transport = request.transport
-                if self._closed:
+                self.transport = request.transport
+                if self.closed:
                     self._schedule_abort()
                 await response.prepare(request)
 
@@ -118,10 +110,10 @@ class RecordStream:
                     await response.write(frame(record))
                 await response.write_eof()
         finally:
-            self._closed = True
+            self.closed = True
             # Drop the transport so that its buffers are freed. This object may live on, because the timer that sends
             # heartbeats may still refer to it.
-            self._transport = None
+            self.transport = None
             if self._abort_timer:
                 self._abort_timer.cancel()
         return response
@@ -138,9 +130,9 @@ class RecordStream:
 
     def _schedule_abort(self) -> None:
         """Cut the connection later, in case the client does not read the rest of the closed stream."""
-        if self._transport:
+        if self.transport:
             loop = asyncio.get_running_loop()
-            self._abort_timer = loop.call_later(MAX_CLOSING_SECONDS, self._transport.abort)
+            self._abort_timer = loop.call_later(MAX_CLOSING_SECONDS, self.transport.abort)
 
 
 class EventStream:

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from ssl import SSLContext
 
 from mesosctl.runtime.libprocess.address import Pid
-from mesosctl.runtime.libprocess.messages import full_name
+from mesosctl.runtime.libprocess.messages import INTERNAL
 from mesosctl.runtime.protocol.codec import MediaType, encode
 from mesosctl.runtime.protocol.wire import WireMessage
 
@@ -62,7 +62,7 @@ class Link(asyncio.Protocol):
 
     def send(self, message: WireMessage) -> None:
         """Send a message. It is dropped if the link is closed."""
-        self.send_encoded(full_name(message), encode(message, MediaType.PROTOBUF))
+        self.send_encoded(INTERNAL + type(message).__name__, encode(message, MediaType.PROTOBUF))
 
     def send_encoded(self, name: str, body: bytes) -> None:
         """Send a message that is already encoded. If the peer has stopped reading, cut the connection instead."""

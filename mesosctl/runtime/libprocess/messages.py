@@ -25,11 +25,6 @@ INTERNAL = "mesos.internal."
 """The prefix of the type names of the messages in this module."""
 
 
-def full_name(message: WireMessage) -> str:
-    """Return the type name under which a message is sent, such as `mesos.internal.KillTaskMessage`."""
-    return INTERNAL + type(message).__name__
-
-
 class SubscribeCall(WireMessage):
     """A scheduler's SUBSCRIBE call as a driver sends it. Unlike the HTTP API's `Call`, it has the field `force`."""
 

@@ -117,9 +117,6 @@ class Items:
     def __hash__(self) -> int:
         return hash(frozenset(self.names))
 
-    def __bool__(self) -> bool:
-        return bool(self.names)
-
     def __len__(self) -> int:
         return len(self.names)
 
