@@ -15,10 +15,12 @@ import logging
 import socket
 import sys
 from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
+
+from kazoo.exceptions import KazooException, NoNodeError
 
 from mesosctl.runtime.coordination.address import HostPort, ZooKeeperUrl, parse_master
-from mesosctl.runtime.coordination.session import KazooException, NoNodeError, ZooKeeperSession
+from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.runtime.protocol.basics import Address
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.codec import decode
@@ -93,11 +95,7 @@ def sort_candidates(names: list[str]) -> list[str]:
     candidates = [
         name for name in names if name.startswith(CANDIDATE_PREFIX) and name.removeprefix(CANDIDATE_PREFIX).isdecimal()
     ]
-    return sorted(candidates, key=_get_sequence_number)
-
-
-def _get_sequence_number(candidate: str) -> int:
-    return int(candidate.removeprefix(CANDIDATE_PREFIX))
+    return sorted(candidates, key=lambda name: int(name.removeprefix(CANDIDATE_PREFIX)))
 
 
 async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[MasterInfo | None, None]:
@@ -120,7 +118,8 @@ async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGene
             try:
                 leader = await read_leader(session, url.path, watch=True) if session.connected else last_leader
             except KazooException as error:
-                log.warning("Cannot get the leader from ZooKeeper at %s: %s", url.servers, _describe_error(error))
+                reason = str(error) or type(error).__name__
+                log.warning("Cannot get the leader from ZooKeeper at %s: %s", url.servers, reason)
                 leader = last_leader
                 loop.call_later(RETRY_SECONDS, changed.set)
 
@@ -140,17 +139,15 @@ async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGene
                 yield leader
 
             # During a loss of connection, also wake up when the last known leader stops being valid.
-            await _wait_for_change(changed, None if session.connected or has_timed_out else seconds_left)
+            await wait_for_event(changed, None if session.connected or has_timed_out else seconds_left)
     finally:
         await session.close()
 
 
-async def _wait_for_change(changed: asyncio.Event, seconds: float | None) -> None:
-    try:
+async def wait_for_event(event: asyncio.Event, seconds: float | None) -> None:
+    with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
-            await changed.wait()
-    except TimeoutError:
-        pass
+            await event.wait()
 
 
 async def _resolve(address: HostPort) -> MasterInfo:
@@ -165,7 +162,8 @@ async def _resolve(address: HostPort) -> MasterInfo:
             log.warning("Cannot look up the master %s: %s", address, error)
             await asyncio.sleep(RETRY_SECONDS)
 
-    *_, socket_address = min(address_infos, key=_prefer_ipv4)
+    # Prefer an IPv4 address.
+    *_, socket_address = min(address_infos, key=lambda info: info[0] != socket.AF_INET)
     ip = str(socket_address[0])
     return MasterInfo(
         id="",
@@ -175,11 +173,6 @@ async def _resolve(address: HostPort) -> MasterInfo:
         pid=f"master@{HostPort(ip, address.port)}",
         address=Address(hostname=address.host, ip=ip, port=address.port),
     )
-
-
-def _prefer_ipv4(address_info: tuple[socket.AddressFamily, object, object, object, object]) -> bool:
-    """Sort key for the results of getaddrinfo. It is False for IPv4, which therefore comes first."""
-    return address_info[0] != socket.AF_INET
 
 
 def ip_number(ip: str) -> int:
@@ -192,7 +185,3 @@ def ip_number(ip: str) -> int:
 
 def _ip_text(number: int) -> str:
     return str(ipaddress.IPv4Address(number.to_bytes(4, sys.byteorder)))
-
-
-def _describe_error(error: Exception) -> str:
-    return str(error) or type(error).__name__

@@ -28,16 +28,12 @@ import logging
 import time
 from contextlib import suppress
 
+from kazoo.exceptions import AuthFailedError, KazooException, NoAuthError, NoNodeError
+
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
-from mesosctl.runtime.coordination.detection import CANDIDATE_PREFIX, sort_candidates
+from mesosctl.runtime.coordination.detection import CANDIDATE_PREFIX, sort_candidates, wait_for_event
 from mesosctl.runtime.coordination.release import SessionReleaser
-from mesosctl.runtime.coordination.session import (
-    AuthFailedError,
-    KazooException,
-    NoAuthError,
-    NoNodeError,
-    ZooKeeperSession,
-)
+from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.errors import DecodeError
@@ -140,7 +136,7 @@ class Election:
                 lease_seconds_left = self._valid_until - monotonic()
                 if lease_seconds_left > 0:
                     pause = min(pause, lease_seconds_left)
-                await self._wait_until_due(pause)
+                await wait_for_event(self._check_due, pause)
         finally:
             has_lease = self.has_valid_lease
             # Give up the lease first, because another master leads as soon as the session is closed.
@@ -233,8 +229,3 @@ class Election:
         if leader != self.leader or leads != self.leads:
             self.leader, self.leads = leader, leads
             self.changed.set()
-
-    async def _wait_until_due(self, seconds: float) -> None:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await self._check_due.wait()

@@ -14,10 +14,11 @@ import asyncio
 import logging
 from contextlib import suppress
 
+from kazoo.exceptions import KazooException, NoAuthError, NoNodeError
 from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE
 
 from mesosctl.runtime.coordination.detection import sort_candidates
-from mesosctl.runtime.coordination.session import KazooException, NoAuthError, NoNodeError, ZooKeeperSession
+from mesosctl.runtime.coordination.session import ZooKeeperSession
 
 log = logging.getLogger(__name__)
 

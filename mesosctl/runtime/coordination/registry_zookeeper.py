@@ -18,12 +18,12 @@ from operator import methodcaller
 from typing import Any
 from urllib.parse import quote, unquote
 
-from kazoo.exceptions import BadVersionError, KazooException, NoNodeError, UnimplementedError
+from kazoo.exceptions import BadVersionError, ConnectionLoss, KazooException, NoNodeError, UnimplementedError
 
 from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.coordination.protection import Protection, protect_root
 from mesosctl.runtime.coordination.registry import Changes, DeposedError, TooLargeError
-from mesosctl.runtime.coordination.session import ConnectionLoss, ZooKeeperSession
+from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.runtime.stored_data import read_counter
 
 log = logging.getLogger(__name__)

@@ -19,14 +19,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 import msgspec
-from kazoo.exceptions import (
-    AuthFailedError,
-    ConnectionLoss,
-    KazooException,
-    NoAuthError,
-    NodeExistsError,
-    NoNodeError,
-)
+from kazoo.exceptions import NodeExistsError
 from kazoo.handlers.threading import SequentialThreadingHandler
 from kazoo.protocol.states import KazooState, ZnodeStat
 from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, Permissions
@@ -34,17 +27,6 @@ from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAF
 from mesosctl.runtime import tls
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
 from mesosctl.runtime.coordination.multi_read import MultiRead
-
-__all__ = [
-    "AuthFailedError",
-    "ConnectionLoss",
-    "KazooException",
-    "NoAuthError",
-    "NoNodeError",
-    "SessionKey",
-    "ZooKeeperSession",
-    "new_client",
-]
 
 _RETRY_DELAYS = {"max_tries": -1, "delay": 0.1, "backoff": 2, "max_delay": 1.0}
 """The delays, in seconds, between kazoo's attempts to reconnect. It never gives up."""
@@ -186,7 +168,7 @@ class ZooKeeperSession:
         self._loop = asyncio.get_running_loop()
         self.acl = _choose_default_acl(url)
         self._client = new_client(url, timeout)
-        self._client.add_listener(self._on_state_change)
+        self._client.add_listener(self._notify_loop)
 
     def start(self) -> None:
         """Begin to connect."""
@@ -220,7 +202,7 @@ class ZooKeeperSession:
 
     async def children(self, path: str, *, watch: bool = False) -> list[str]:
         """Return the names of the children. Raises NoNodeError."""
-        watcher = self._on_watch_event if watch else None
+        watcher = self._notify_loop if watch else None
         names: list[str] = await self._wait(self._client.get_children_async(path, watch=watcher))
         return names
 
@@ -248,7 +230,7 @@ class ZooKeeperSession:
         await self._wait(self._client.set_async(path, value))
 
     async def exists(self, path: str, *, watch: bool = False) -> ZnodeStat | None:
-        watcher = self._on_watch_event if watch else None
+        watcher = self._notify_loop if watch else None
         return await self._wait(self._client.exists_async(path, watch=watcher))
 
     async def create(
@@ -301,17 +283,11 @@ class ZooKeeperSession:
         results: list[Any] = await self._wait(transaction.commit_async())
         return results
 
-    def _on_watch_event(self, event: object) -> None:
+    def _notify_loop(self, event: object) -> None:
+        """Schedule the callback `changed` on the event loop. kazoo's threads call this."""
         # This watcher is a method, and not a new function for each request, because kazoo keeps a node's watchers in a
         # set until the watch fires. The set stores a bound method only once, however often the node is watched. New
         # functions would pile up in the set.
-        self._notify_loop()
-
-    def _on_state_change(self, state: str) -> None:
-        self._notify_loop()
-
-    def _notify_loop(self) -> None:
-        """Schedule the callback `changed` on the event loop. kazoo's threads call this."""
         if not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._changed)
 

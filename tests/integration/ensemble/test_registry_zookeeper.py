@@ -6,10 +6,10 @@ from operator import methodcaller
 from unittest.mock import patch
 
 import pytest
+from kazoo.exceptions import NoAuthError, NoNodeError
 
 from mesosctl.runtime.coordination.registry import DeposedError, TooLargeError
 from mesosctl.runtime.coordination.registry_zookeeper import SHARDS, ZooKeeperStorage
-from mesosctl.runtime.coordination.session import NoAuthError, NoNodeError
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.stored_data import UnknownFormatError
 from tests.helpers.recordings import recorded

@@ -7,13 +7,14 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
+from kazoo.exceptions import NoAuthError
 
 from mesosctl.runtime.coordination import protection
 from mesosctl.runtime.coordination.address import parse_zookeeper
 from mesosctl.runtime.coordination.detection import read_leader
 from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
-from mesosctl.runtime.coordination.session import NoAuthError, ZooKeeperSession
+from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from tests.helpers.waiting import eventually_async
 from tests.integration.zookeeper import ZooKeeper

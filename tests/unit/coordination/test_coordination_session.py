@@ -8,11 +8,11 @@ import socket
 from typing import cast
 
 import pytest
-from kazoo.exceptions import ConnectionDropped
+from kazoo.exceptions import ConnectionDropped, NoNodeError
 
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
 from mesosctl.runtime.coordination.detection import read_leader
-from mesosctl.runtime.coordination.session import REPEAT_SECONDS, NoNodeError, RepeatFilter, ZooKeeperSession
+from mesosctl.runtime.coordination.session import REPEAT_SECONDS, RepeatFilter, ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.codec import encode
 from tests.helpers.waiting import eventually_async
