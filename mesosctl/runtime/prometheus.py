@@ -83,7 +83,6 @@ def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
     exposition = Exposition()
     for mesos_name, value in metrics.items():
         matches = (pattern.fullmatch(mesos_name) for pattern in _PATTERNS_WITH_LABELS)
-        # Use the first pattern that matches.
         match = next(filter(None, matches), None)
         labels = match.groupdict() if match else {}
 

@@ -105,7 +105,6 @@ class Election:
                 # Clear the event before the check, so that a change during the check causes another check.
                 self._check_due.clear()
                 pause = self._session_timeout / CHECKS_PER_TIMEOUT
-                # The session has a key (its id and password) only while it is connected.
                 if key := self.session.key:
                     self._releaser.register_session(key)
                     started_at = monotonic()

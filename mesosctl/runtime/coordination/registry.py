@@ -77,7 +77,6 @@ class MemoryStorage:
 
 
 def apply_changes(values: dict[str, bytes], changes: Changes) -> None:
-    """Apply changes to the values in memory."""
     for key, value in changes.items():
         if value is None:
             values.pop(key, None)

@@ -84,7 +84,6 @@ class ZooKeeperStorage:
 
         await self._session.ensure_path(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
-        # `read_counter` raises UnknownFormatError if a newer release has marked the data as having a new format.
         takeover_count = read_counter(content, f"The ZooKeeper node {self._root}") + 1
         self._root_version = state.version + 1
         await self._commit([methodcaller("set_data", self._root, b"%d" % takeover_count, version=state.version)])

@@ -64,7 +64,6 @@ async def _encode_protobuf(message: WireMessage) -> Parts:
             elements = value if isinstance(value, tuple) else (value,)
             for element in elements:
                 element_parts = await _encode_protobuf(element)
-                # `head` returns the field's tag and the length that precede an embedded message.
                 parts += (head(field.number, sum_lengths(element_parts)), *element_parts)
         else:
             ordinary_fields[field.name] = value

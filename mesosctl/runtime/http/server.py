@@ -93,9 +93,6 @@ def create_site(
     """Create a listening port for `runner`, which the caller must start. `serve` explains the arguments."""
     # The caller must have called `runner.setup()`, which creates the server.
     assert runner.server is not None
-    # Frameworks that are built on Apache's libmesos use this port too, but do not speak ordinary HTTP. `FirstLine`
-    # recognizes them by a connection's first line. It passes their messages to `receive`, and hands every other
-    # connection to the HTTP server.
     protocol = partial(FirstLine, runner.server, receive, connections) if receive else runner.server
     plain: MayBePlain | None = (lambda connection: True) if tls and tls.plain_too else may_be_plain
     return ListeningPort(runner, protocol, (ip, port), connections, tls.server if tls else None, plain)

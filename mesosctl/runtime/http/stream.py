@@ -143,7 +143,6 @@ class EventStream:
         self._media_type = accepted
 
     def tell(self, event: WireMessage) -> None:
-        """Send an event."""
         self.records.send(encode(event, self._media_type))
 
     def close(self) -> None:

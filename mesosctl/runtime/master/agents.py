@@ -65,10 +65,7 @@ class Agents:
         self._records = AgentRecords(state.registrar)
 
         self._removal_limiter = RateLimiter(state.clock, state.options.agent_removal_interval)
-        """Limits how fast agents are marked unreachable. `acquire(callback)` runs the callback when its turn has
-        come.
-        """
-        # `HostWatch` probes the agents' hosts, to notice a lost host sooner than missed pings would.
+        """Limits how fast agents are marked unreachable."""
         self.hosts = HostWatch(state, self._on_host_lost, self._update_stored_record)
 
         self._agents_being_admitted: set[str] = set()

@@ -45,12 +45,7 @@ GONE = RecordKind("gone", Gone)
 
 
 class Draining:
-    """Keeps the restrictions of agents and enforces them.
-
-    The methods for operator calls change nothing themselves. They check the call and return a `RegistryChange`, which
-    consists of records and a function `take_effect`. The caller writes the records to the registry, and then calls
-    `take_effect`. A record with the value None stands for a deletion.
-    """
+    """Keeps the restrictions of agents and enforces them."""
 
     def __init__(self, state: State, offers: Offers, agents: Agents) -> None:
         self._state = state
@@ -61,8 +56,6 @@ class Draining:
         """The ids of the agents that have finished draining, but whose new state is not stored in the registry yet."""
         self._predecessors: dict[str, list[str]] = {}
         """For each new agent that is still registering, the ids of the agents whose restriction it has inherited."""
-        # The `arriving` callbacks run when a new agent gets its id. The `admitted` callbacks run when any agent has
-        # completed its registration.
         state.arriving.append(self._inherit_restriction)
         state.admitted.append(self._apply_restriction)
 
@@ -187,10 +180,7 @@ class Draining:
         return RegistryChange((Record(RESTRICTIONS, agent_id, None), Record(GONE, agent_id, gone)), take_effect)
 
     def _find_restricted_at_same_address(self, agent: RegisteredAgent) -> list[str]:
-        """Return the ids of the restricted agents that have the same host name, IP address and port as `agent`.
-
-        An agent's `machine` is its host name and IP address. Its `pid` is its address in the form `name@ip:port`.
-        """
+        """Return the ids of the restricted agents that have the same host name, IP address and port as `agent`."""
         agent_ids: list[str] = []
         for agent_id in self._restrictions:
             other = self._agents.find_known(agent_id)

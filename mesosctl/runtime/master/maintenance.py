@@ -44,11 +44,7 @@ MACHINES = RecordKind("machines", Machine)
 
 
 class Maintenance:
-    """Keeps the schedule and applies it to the agents.
-
-    The methods for operator calls change nothing themselves. They check the call and return a `RegistryChange`, which
-    consists of records and a function. The caller stores the records, and then calls the function to apply the change.
-    """
+    """Keeps the schedule and applies it to the agents."""
 
     def __init__(
         self,
@@ -69,7 +65,6 @@ class Maintenance:
         Apache Mesos has one error message for such a machine, and another for a machine that was never scheduled. This
         set exists only to give the same messages.
         """
-        # The master calls the `admitted` callbacks for each agent that has registered.
         state.admitted.append(self._set_unavailability)
 
     def recover(self) -> None:
@@ -175,7 +170,6 @@ class Maintenance:
         """Return the change that replaces the schedule with `new`. Only the records that differ are written."""
         old = self._machines
         changed_keys = [key for key in {**old, **new} if old.get(key) != new.get(key)]
-        # A record with the value None deletes a machine that has left the schedule.
         records = [Record(MACHINES, "|".join(key), new.get(key)) for key in changed_keys]
         return RegistryChange(tuple(records), lambda: self._apply_schedule(new))
 

@@ -48,7 +48,6 @@ class Offers:
     def __init__(self, state: State) -> None:
         self._state = state
         self.held = HeldOffers(state)
-        # The allocator calls `freed` with the id of an agent on which resources have become free.
         state.allocator.freed = self.on_resources_freed
         self._requested_agents: set[str] | None = set()
         """The agents to allocate at the end of this turn of the event loop, or None for all agents."""

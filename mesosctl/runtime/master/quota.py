@@ -30,11 +30,7 @@ _Scalars = Mapping[str, Value.Scalar]
 
 
 class Quotas:
-    """Handles the operators' quota calls.
-
-    `update`, `set` and `remove` change nothing themselves. They check the call and return a `RegistryChange`, which
-    consists of records and a function. The caller stores the records, and then calls the function to apply the change.
-    """
+    """Handles the operators' quota calls."""
 
     def __init__(self, state: State, offers: Offers) -> None:
         self._state = state
@@ -144,7 +140,6 @@ class Quotas:
                 self._offers.rescind_all()
             self._offers.allocate_soon()
 
-        # A record with the value None deletes the role's quota.
         records = (Record(QUOTAS, quota.role, quota if quota.guarantees or quota.limits else None) for quota in configs)
         return RegistryChange(tuple(records), take_effect)
 

@@ -169,7 +169,10 @@ class Record(NamedTuple):
 
 
 class RegistryChange(NamedTuple):
-    """An operator's request that has passed its checks: the records to write, and what to do once they are durable."""
+    """An operator's request that has passed its checks: the records to write, and what to do once they are durable.
+
+    A method that returns a change has changed nothing yet. Its caller passes the change to `commit`.
+    """
 
     records: tuple[Record, ...]
     take_effect: Callable[[], None]

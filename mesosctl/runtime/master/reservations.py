@@ -91,6 +91,5 @@ def convert_agent_resources(state: State, agent: RegisteredAgent, resource_conve
         withheld = state.allocator.withheld(agent.id)
         state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied_disks))
 
-    # "Checkpointed" resources are the reservations and volumes that the agent keeps on its disk across restarts.
     agent.checkpointed = agent.total.select_checkpointed().to_messages(Form.REFINED)
     state.send_to_agent(agent, agent_protocol.Checkpoint(agent.checkpointed))

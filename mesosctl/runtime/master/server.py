@@ -157,7 +157,6 @@ class Server:
         caller = principal_of(request)
         principal = caller.name if caller else None
         call = fill_in_principal(call, principal)
-        # Apply the rate limit.
         if delay := self.master.delay(call):
             await asyncio.sleep(delay)
 

@@ -62,8 +62,7 @@ class Resources:
     def to_messages(self, form: Form = Form.REFINED) -> tuple[Resource, ...]:
         """Return the resources as `Resource` messages. `form` selects the format in which reservations are written.
 
-        `Form.REFINED` is Mesos' newer format. `Form.SIMPLE` is the older format, which cannot express a reservation
-        with several levels. Raise ResourcesError if such a reservation would have to be written as SIMPLE.
+        Raise ResourcesError if a reservation with several levels would have to be written as SIMPLE.
         """
         return tuple(kinds.make_message(kind, amount, form) for kind, amount in self._amounts.items())
 

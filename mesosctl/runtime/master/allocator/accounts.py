@@ -187,7 +187,6 @@ class FrameworkAccount:
         )
 
     def drop_role_filters(self, roles: Iterable[str]) -> None:
-        """Drop the filters of these roles."""
         for role in roles:
             self._filters.pop(role, None)
 

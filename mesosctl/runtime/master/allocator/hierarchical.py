@@ -265,9 +265,8 @@ class Allocator:
     def update_allocation(self, framework_id: str, agent_id: str, conversions: Iterable[Conversion]) -> None:
         """Convert resources that a framework holds, for an operation in its ACCEPT call such as RESERVE or CREATE.
 
-        A conversion replaces some resources by others, for example unreserved disk by reserved disk. The resources in
-        the conversions must have `allocation_info`. Raises ResourcesError, and changes nothing, if the framework does
-        not hold them.
+        The resources in the conversions must have `allocation_info`. Raises ResourcesError, and changes nothing, if the
+        framework does not hold them.
         """
         conversions = tuple(conversions)
         agent = self._agents[agent_id]

@@ -192,5 +192,4 @@ class DriverLogins:
 
 
 def make_challenge() -> bytes:
-    """Return a new random challenge."""
     return f"<{secrets.token_hex(16)}@mesos>".encode()

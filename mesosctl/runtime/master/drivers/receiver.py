@@ -188,7 +188,6 @@ class Drivers:
 
         existing = self._master.state.frameworks.get(call.framework_id.value) if call.framework_id else None
         is_same_scheduler = existing is not None and existing.pid == str(sender)
-        # A `recovered` framework is known only from the reports of agents. No scheduler has subscribed for it here yet.
         belongs_to_other_scheduler = existing is not None and not existing.recovered and not is_same_scheduler
         if belongs_to_other_scheduler and not force:
             self._close_with_error(link, info.name, "Framework failed over")

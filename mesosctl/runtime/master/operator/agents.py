@@ -1,8 +1,6 @@
 """Answers the calls of the Mesos master's operator API that drain, deactivate or reactivate an agent, or mark it gone.
 
-`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Each function
-checks the caller's permission, and has `master/draining.py` prepare the change. `context.commit` stores and applies
-that change. It returns an awaitable whose result is the HTTP status, which is ready once the change is durable.
+Each function checks the caller's permission, and has `master/draining.py` prepare the change.
 """
 
 from __future__ import annotations

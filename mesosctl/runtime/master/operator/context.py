@@ -74,5 +74,5 @@ Function = Callable[[MasterContext, Call], Answer | Awaitable[Answer]]
 """A function that answers a call, or raises Refusal, which becomes an HTTP error.
 
 Most types of call have their arguments in a field of the same name, such as `drain_agent` for DRAIN_AGENT. `api.py` has
-already checked that this field is set.
+already checked that this field is set. A function that makes a durable change returns the awaitable of `commit`.
 """

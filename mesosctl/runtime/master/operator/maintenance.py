@@ -3,9 +3,6 @@
 Each function in `FUNCTIONS` unpacks its call and passes it to a helper. Endpoints that predate the operator API, such
 as `/machine/down`, use the same helpers (see `older.py`). The helpers check the caller's permission, and leave the work
 to `master/maintenance.py`.
-
-A function that makes a change returns an awaitable. Its result is the HTTP status, which is ready once the change is
-durable.
 """
 
 from __future__ import annotations

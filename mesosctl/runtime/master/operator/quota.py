@@ -3,9 +3,6 @@
 Most functions in `FUNCTIONS` unpack their call and pass it to a helper. Endpoints that predate the operator API, such
 as `/quota`, use the same helpers (see `older.py`). This module checks the caller's permission, and leaves the work to
 `master/quota.py` and `master/weights.py`.
-
-A function that makes a change returns an awaitable. Its result is the HTTP status, which is ready once the change is
-durable.
 """
 
 from __future__ import annotations

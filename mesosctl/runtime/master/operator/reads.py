@@ -79,7 +79,6 @@ def get_operations(context: MasterContext, call: Call) -> Response:
 
 
 def teardown(context: MasterContext, call: Call) -> int:
-    # `api.py` has checked that the call has its arguments.
     assert call.teardown is not None
     return end_framework(context, call.teardown.framework_id.value)
 
@@ -104,10 +103,7 @@ def describe_state(context: MasterContext) -> Response.GetState:
 
 
 def describe_agents(state: State) -> Response.GetAgents:
-    """Return the registered agents and the "recovered" agents.
-
-    A recovered agent was stored by an earlier master, and has not reconnected to this master yet.
-    """
+    """Return the registered agents and those in `State.recovered`."""
     return Response.GetAgents(
         agents=make_lazy_list(build_agent_message, state.agents.values()),
         recovered_agents=tuple(agent.info for agent in state.recovered.values()),

@@ -50,10 +50,7 @@ def make_agent_view(agent: RegisteredAgent) -> Json:
 
 
 def make_recovered_agent_view(agent: RegisteredAgent) -> Json:
-    """Return the short entry for a "recovered" agent.
-
-    Such an agent was stored by an earlier leading master, and has not reconnected to this master yet.
-    """
+    """Return the short entry for an agent in `State.recovered`."""
     shown_keys = ("domain", "id", "hostname", "port", "attributes")
     return {name: value for name, value in make_agent_view(agent).items() if name in shown_keys}
 

@@ -289,7 +289,6 @@ def _collect_framework_metrics(framework: Framework, task_counts: Counter[TaskSt
     `task_counts` has the number of the framework's current and unreachable tasks in each state.
     """
     prefix = f"master/frameworks/{quote(framework.info.name, safe='')}/{framework.id}"
-    # The keys are pairs such as ("calls", type), ("offers", outcome) or ("terminal", task state).
     counters = framework.counters
     metrics: dict[str, float] = {f"{prefix}/subscribed": float(framework.connected)}
 
