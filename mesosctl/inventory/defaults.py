@@ -13,7 +13,7 @@ from dataclasses import replace
 from ipaddress import IPv4Network, ip_address
 from typing import Any
 
-from mesosctl.model import DeclaredCluster, FirewallMode, Role, old_defaults
+from mesosctl.model import DeclaredCluster, FirewallMode, Host, Role, old_defaults
 from mesosctl.model.distribution import Capability
 from mesosctl.model.learned import describe_role_setting
 from mesosctl.model.origins import EDITION, LeftOut
@@ -67,15 +67,15 @@ class Default:
         return is_stated_flag and not cluster.marathon.flags.get(self.path[-1])
 
 
-def _has_no_host_in_names_network(cluster: DeclaredCluster) -> bool:
-    """Return whether no host has an IP address in `names.network`."""
+def find_host_in_names_network(cluster: DeclaredCluster) -> Host | None:
+    """Return the first host that has an IP address in `names.network`."""
     network = IPv4Network(cluster.names.network)
     for host in cluster.hosts:
         # The address may be a host name, which is skipped.
         with suppress(ValueError):
             if ip_address(host.address) in network:
-                return False
-    return True
+                return host
+    return None
 
 
 def _has_ingress(cluster: DeclaredCluster) -> bool:
@@ -104,7 +104,9 @@ _AGENTS_NEED_NO_SHARED_PASSWORD = Requirement(
     lambda cluster: bool(cluster.secure) or "http_credentials" not in cluster.marathon.flags,
     "every agent would need Marathon's only password",
 )
-_FREE_NETWORK = Requirement(_has_no_host_in_names_network, "a host has an address in names.network")
+_FREE_NETWORK = Requirement(
+    lambda cluster: not find_host_in_names_network(cluster), "a host has an address in names.network"
+)
 _TASK_USER = Requirement(lambda cluster: bool(cluster.hardening.task_user), "that needs a hardening.task_user")
 _SHORT_TASK_USER = Requirement(
     lambda cluster: 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER,

@@ -58,8 +58,7 @@ def pop_mentions(values: dict[str, Any], reader: SettingsReader) -> list[Mention
     for mention in mentions:
         _apply_zookeeper_parts(mention, values, reader)
     mentions = [_without_service_port(mention, values, reader) for mention in mentions]
-    _refuse_other_client_ports(mentions, reader)
-    _warn_of_zookeeper_url(mentions, reader)
+    _check_zookeeper_url(mentions, reader)
     # If a list has errors, mark all hosts as unusable, so that later checks report no follow-up errors.
     if any(reader.is_invalid((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
@@ -94,7 +93,7 @@ def add_mentioned_hosts(
 
         if Role.MASTER in listed.roles:
             listed.roles.update(roles_on_masters)
-        ssh = _make_ssh_settings(entry)
+        ssh = {key: value for key, value in (("user", entry.user), ("port", entry.port)) if value}
         hosts[name] = {"address": entry.address, "roles": tuple(listed.roles), "ssh": ssh}
         reader.record_position(("hosts", name), listed.mark)
         for key in ssh:
@@ -194,30 +193,27 @@ def _get_service_ports(values: dict[str, Any]) -> dict[Role, int]:
     }
 
 
-def _refuse_other_client_ports(mentions: Sequence[Mention], reader: SettingsReader) -> None:
-    """If `zookeepers` was given as a zk:// address, report each port in it that is not ZooKeeper's client port.
+def _check_zookeeper_url(mentions: Sequence[Mention], reader: SettingsReader) -> None:
+    """If `zookeepers` is a zk:// address, report each port in it that is not ZooKeeper's client port.
 
-    `_without_service_port` has already removed the client port. Any port that is left would be mistaken for the SSH
-    port.
+    Also warn, because such an address reads as if the cluster would only connect to that ensemble.
     """
     servers = [mention for mention in mentions if mention.role is Role.ZOOKEEPER]
     if not any(server.entry.scheme for server in servers):
         return
+
+    # `_without_service_port` has removed the client port. Any port that is left would be mistaken for the SSH port.
     for server in servers:
         if port := server.entry.port:
             message = f"ZooKeeper does not listen on port {port}"
             reader.error(server.mark, message, expected=f"its port, or `zookeeper.client_port: {port}`")
 
-
-def _warn_of_zookeeper_url(mentions: Sequence[Mention], reader: SettingsReader) -> None:
-    """Warn if `zookeepers` is a zk:// address, which reads as if the cluster would only connect to that ensemble."""
-    if any(mention.role is Role.ZOOKEEPER and mention.entry.scheme for mention in mentions):
-        reader.report_at_path(
-            (LISTS[Role.ZOOKEEPER],),
-            "mesosctl installs and configures ZooKeeper on these hosts; it cannot just connect to an existing ensemble",
-            severity=Severity.WARNING,
-            expected="the hosts without zk:// if you want that, or no `zookeepers` for a new ensemble on the masters",
-        )
+    reader.report_at_path(
+        (LISTS[Role.ZOOKEEPER],),
+        "mesosctl installs and configures ZooKeeper on these hosts; it cannot just connect to an existing ensemble",
+        severity=Severity.WARNING,
+        expected="the hosts without zk:// if you want that, or no `zookeepers` for a new ensemble on the masters",
+    )
 
 
 def _merge_mentions(
@@ -257,12 +253,3 @@ def _make_sort_key(listed: _ListedHost) -> tuple[bool, int, int, str, int]:
     except ValueError:
         return not is_server, 0, 0, listed.entry.address.lower(), port
     return not is_server, address.version, int(address), "", port
-
-
-def _make_ssh_settings(entry: HostEntry) -> dict[str, Any]:
-    ssh: dict[str, Any] = {}
-    if entry.user:
-        ssh["user"] = entry.user
-    if entry.port:
-        ssh["port"] = entry.port
-    return ssh

@@ -8,6 +8,7 @@ cluster, and check the values against each other. `load_inventory` returns the c
 from collections.abc import Collection, Mapping
 from dataclasses import field, replace
 from pathlib import Path
+from typing import TypedDict, Unpack
 
 from mesosctl.errors import Severity
 from mesosctl.inventory import other_formats
@@ -55,48 +56,37 @@ class Loaded:
         return tuple(problem for problem in self.problems if problem.severity is Severity.WARNING)
 
 
-def load_inventory(
-    path: Path,
-    *,
-    require_secrets: bool = True,
-    uses_proxy: bool = True,
-    copies_secrets: bool = True,
-    state_dir: Path | None = None,
-) -> DeclaredCluster:
-    """Return the cluster that an inventory declares, or raise InvalidInventory with every problem.
+class NeededSecrets(TypedDict, total=False):
+    """Says which secrets a command needs. `SettingsReader` describes each option.
 
     The inventory refers to a secret by naming an environment variable or a file. Normally it is an error if that
-    variable or file is missing. A command can allow the secrets that it does not need to be missing. Their values are
-    then None:
+    variable or file is missing. A secret that the command does not need may be missing, and its value is then None.
+    """
 
-        require_secrets=False   any secret may be missing
-        uses_proxy=False        the proxy's password may be missing
-        copies_secrets=False    secrets that are only copied to hosts, such as a registry's password, may be missing
+    require_secrets: bool
+    require_logins: bool
+    uses_proxy: bool
+    copies_secrets: bool
+
+
+def load_inventory(path: Path, *, state_dir: Path | None = None, **needs: Unpack[NeededSecrets]) -> DeclaredCluster:
+    """Return the cluster that an inventory declares, or raise InvalidInventory with every problem.
 
     `state_dir` replaces the state folder that the cluster's name selects. It is for a cluster that is being renamed.
     """
-    loaded = read(
-        path, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets, state_dir=state_dir
-    )
+    loaded = read(path, state_dir=state_dir, **needs)
     if loaded.cluster is None:
         raise InvalidInventory(path, loaded.problems)
     return loaded.cluster
 
 
 def read(
-    path: Path,
-    *,
-    require_secrets: bool = True,
-    require_logins: bool = False,
-    uses_proxy: bool = True,
-    copies_secrets: bool = True,
-    is_strict: bool = False,
-    state_dir: Path | None = None,
+    path: Path, *, is_strict: bool = False, state_dir: Path | None = None, **needs: Unpack[NeededSecrets]
 ) -> Loaded:
     """Read an inventory like `load_inventory`, but return its errors and warnings instead of raising.
 
-    With `require_logins`, the secrets for SSH and sudo must have values too. With `is_strict`, values that must not be
-    applied are errors instead of warnings, and settings that were probably forgotten get a warning.
+    With `is_strict`, values that must not be applied are errors instead of warnings, and settings that were probably
+    forgotten get a warning.
     """
     try:
         data = user_files.read_bytes(path, user_files.SETTINGS)
@@ -104,30 +94,18 @@ def read(
         message = f"the inventory {error.what}"
         return Loaded(None, (InventoryProblem(severity=Severity.ERROR, file=path, line=0, column=0, message=message),))
 
-    return read_bytes(
-        data,
-        path,
-        require_secrets=require_secrets,
-        require_logins=require_logins,
-        uses_proxy=uses_proxy,
-        copies_secrets=copies_secrets,
-        is_strict=is_strict,
-        state_dir=state_dir,
-    )
+    return read_bytes(data, path, is_strict=is_strict, state_dir=state_dir, **needs)
 
 
 def read_bytes(
     data: bytes,
     path: Path,
     *,
-    require_secrets: bool = True,
-    require_logins: bool = False,
-    uses_proxy: bool = True,
-    copies_secrets: bool = True,
     is_strict: bool = False,
     state_dir: Path | None = None,
     hosts_without_role: Mapping[str, str] = EMPTY_MAPPING,
     normalizes: bool = False,
+    **needs: Unpack[NeededSecrets],
 ) -> Loaded:
     """Like `read`, but for `data`, which is the present or future content of the file `path`.
 
@@ -135,16 +113,7 @@ def read_bytes(
     declare such hosts, but Ansible's variables can. With `normalizes`, the files are read without their invisible
     characters.
     """
-    reader = SettingsReader(
-        path.absolute().parent,
-        require_secrets=require_secrets,
-        require_logins=require_logins,
-        uses_proxy=uses_proxy,
-        copies_secrets=copies_secrets,
-        # For a key in the wrong section, this function finds the right section to suggest.
-        elsewhere=find_key_path,
-        find_nested_key=find_ssh_key,
-    )
+    reader = SettingsReader(path.absolute().parent, elsewhere=find_key_path, find_nested_key=find_ssh_key, **needs)
     source = Source(path, data, reader, normalizes=normalizes)
     shared = SharedFiles(path, reader, normalizes=normalizes)
     root = _parse_settings(source.text, path, reader, shared) if source.text is not None else None
@@ -158,15 +127,7 @@ def read_bytes(
     found_problems = list(reader.findings)
     if not normalizes and (invisible_reports := _report_invisible_characters(sources)):
         without_invisible = read_bytes(
-            data,
-            path,
-            require_secrets=require_secrets,
-            require_logins=require_logins,
-            uses_proxy=uses_proxy,
-            copies_secrets=copies_secrets,
-            hosts_without_role=hosts_without_role,
-            state_dir=state_dir,
-            normalizes=True,
+            data, path, hosts_without_role=hosts_without_role, state_dir=state_dir, normalizes=True, **needs
         )
 
         errors = {finding.message for finding in found_problems if finding.severity is Severity.ERROR}

@@ -3,9 +3,7 @@
 `mesosctl.inventory.checks` calls this if names are enabled and the cluster has agents.
 """
 
-from contextlib import suppress
-from ipaddress import IPv4Network, ip_address
-
+from mesosctl.inventory.defaults import find_host_in_names_network
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import SettingsReader
@@ -29,11 +27,6 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         message = "every agent would need Marathon's only password, because the cluster is not secured"
         reader.report_at_path(key, message, involved=(("secure",),), expected=f"secure: true, or {disabled}")
 
-    network = IPv4Network(cluster.names.network)
-    for host in cluster.hosts:
-        # The address may be a host name, which is skipped.
-        with suppress(ValueError):
-            if ip_address(host.address) in network:
-                message = f"names.network {network} has the address of `{host.name}`"
-                reader.report_at_path(key, message, expected="a names.network that the hosts do not use")
-                break
+    if host := find_host_in_names_network(cluster):
+        message = f"names.network {cluster.names.network} has the address of `{host.name}`"
+        reader.report_at_path(key, message, expected="a names.network that the hosts do not use")

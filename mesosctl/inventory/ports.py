@@ -5,7 +5,6 @@ Problems are not raised. They are reported to the `SettingsReader` with the path
 """
 
 import re
-from collections.abc import Iterator
 from dataclasses import replace
 
 from mesosctl.errors import Severity
@@ -28,7 +27,10 @@ def check_ports(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     clashes: dict[tuple[Port, Port], list[str]] = {}
     for host in cluster.hosts:
         ports_by_number: dict[int, Port] = {}
-        for port in _list_listening_ports(cluster, host, reader):
+        for port in list_listening_ports(cluster, host):
+            # A port's `path` is the key that sets it. The SSH port may be set for this host or for all hosts.
+            if port.program == "sshd":
+                port = replace(port, path=locate_ssh_setting(host, "port", reader))
             first = ports_by_number.setdefault(port.number, port)
             if first is not port:
                 clashes.setdefault((first, port), []).append(host.name)
@@ -46,16 +48,6 @@ def check_ports(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             involved=(first.path, second.path, *(("hosts", name, "roles") for name in host_names)),
             expected=f"different ports in {'.'.join(first.path)} and {'.'.join(second.path)}",
         )
-
-
-def _list_listening_ports(cluster: DeclaredCluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
-    """Yield the ports on which a host's services listen.
-
-    Each port's `path` is the inventory key that sets the port. The SSH port may be set for this host or for all hosts,
-    so this function fills in the right key.
-    """
-    for port in list_listening_ports(cluster, host):
-        yield replace(port, path=locate_ssh_setting(host, "port", reader)) if port.program == "sshd" else port
 
 
 def locate_ssh_setting(host: Host, key: str, reader: SettingsReader) -> KeyPath:

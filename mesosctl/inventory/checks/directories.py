@@ -1,12 +1,14 @@
 """Checks the directories of the services and the agents' disks."""
 
+from collections.abc import Iterator
+from pathlib import PurePosixPath
+
 from mesosctl.errors import Severity
-from mesosctl.model import DeclaredCluster, Role
+from mesosctl.model import DeclaredCluster, Disk, DiskType, Role
 from mesosctl.model.system import VOLATILE_DIRECTORIES, is_volatile
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
-lazy from mesosctl.inventory import disks
 
 _VITAL_DIRECTORIES = (
     "/bin",
@@ -92,14 +94,37 @@ def _list_service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, s
 
 
 def check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    if cluster.mesos.agent.disks or any(host.disks for host in cluster.hosts):
-        disks.check_disks(
-            cluster,
-            _list_service_directories(cluster),
-            (*_VITAL_DIRECTORIES, *_SHARED_DIRECTORIES),
-            VOLATILE_DIRECTORIES,
-            reader,
-        )
+    """Report each disk of an agent that overlaps with another disk or directory, or lacks a required size."""
+    if not (cluster.mesos.agent.disks or any(host.disks for host in cluster.hosts)):
+        return
+
+    service_dirs = _list_service_directories(cluster)
+    for host in cluster.with_role(Role.AGENT):
+        agent = cluster.agent(host)
+        purpose_by_path = {path: ".".join(key) for key, path, role in service_dirs if host.has(role)}
+        purpose_by_path |= {agent.work_dir: "the agent's work_dir", cluster.mesos.log_dir: "mesos.log_dir"}
+        purpose_by_path |= dict.fromkeys(VOLATILE_DIRECTORIES, "a directory that a reboot empties")
+        for index, disk in enumerate(agent.disks):
+            for message, expected in _find_disk_problems(disk, purpose_by_path):
+                reader.report_at_path((*host.origin("disks"), str(index)), message, expected=expected)
+            purpose_by_path[disk.path] = "another disk"
+
+
+def _find_disk_problems(disk: Disk, purpose_by_path: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield (message, what is expected instead) for each problem of a disk.
+
+    `purpose_by_path` maps each directory that is already in use on the host to a description of its use.
+    """
+    expected = "a directory that only this disk uses, such as /mnt/db"
+    if disk.path in (*_VITAL_DIRECTORIES, *_SHARED_DIRECTORIES):
+        yield f"{disk.path} belongs to the operating system", expected
+        return
+    for path, purpose in purpose_by_path.items():
+        if PurePosixPath(path).is_relative_to(disk.path) or PurePosixPath(disk.path).is_relative_to(path):
+            yield f"the disk {disk.path} overlaps with {purpose}, {path}", expected
+    # A disk of the type PATH is only a directory, so its size cannot be taken from its file system.
+    if disk.type is DiskType.PATH and disk.size is None:
+        yield f"the disk {disk.path} needs a `size`, because it may share its file system", "a size such as 200GB"
 
 
 def check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
