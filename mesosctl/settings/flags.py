@@ -15,7 +15,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from mesosctl.settings.flag_values import load_mesos_flags
+from mesosctl.settings.flag_values import LIBPROCESS_SWITCHES, load_mesos_flags
 from mesosctl.settings.kinds import Text, Wrong
 from mesosctl.settings.problem import find_closest_match
 
@@ -83,17 +83,13 @@ LIBPROCESS_FLAGS = {
     "LIBPROCESS_PORT": "port",
 }
 """Environment variables of libprocess (Mesos' networking library), each with the flag that has the same effect."""
-LIBPROCESS_VARIABLES = frozenset(
+LIBPROCESS_VARIABLES = LIBPROCESS_SWITCHES | frozenset(
     "LIBPROCESS_" + name
     for name in (
-        *("ENABLE_PROFILER", "IP6", "LIBEV_NUM_IO_THREADS", "MEMORY_PROFILING", "METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT"),
-        *("NUM_WORKER_THREADS", "REQUIRE_PEER_ADDRESS_IP_MATCH"),
-        *("SSL_CA_DIR", "SSL_CA_FILE", "SSL_CERT_FILE", "SSL_CIPHERS", "SSL_ECDH_CURVES", "SSL_ENABLED"),
-        *("SSL_ENABLE_SSL_V3", "SSL_ENABLE_TLS_V1_0", "SSL_ENABLE_TLS_V1_1", "SSL_ENABLE_TLS_V1_2"),
-        *("SSL_ENABLE_TLS_V1_3", "SSL_HOSTNAME_VALIDATION_SCHEME", "SSL_KEY_FILE", "SSL_REQUIRE_CERT"),
-        *("SSL_REQUIRE_CLIENT_CERT", "SSL_SUPPORT_DOWNGRADE", "SSL_VERIFICATION_DEPTH", "SSL_VERIFY_CERT"),
-        *("SSL_VERIFY_DEPTH", "SSL_VERIFY_IPADD", "SSL_VERIFY_SERVER_CERT", "SSL_ZOOKEEPER"),
-        "SSL_REVOKED_FILE",
+        *("IP6", "LIBEV_NUM_IO_THREADS", "METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT", "NUM_WORKER_THREADS"),
+        *("SSL_CA_DIR", "SSL_CA_FILE", "SSL_CERT_FILE", "SSL_CIPHERS", "SSL_ECDH_CURVES"),
+        *("SSL_HOSTNAME_VALIDATION_SCHEME", "SSL_KEY_FILE", "SSL_REVOKED_FILE"),
+        *("SSL_VERIFICATION_DEPTH", "SSL_VERIFY_DEPTH", "SSL_ZOOKEEPER"),
     )
 )
 """Environment variables of libprocess that have no equivalent flag. They are accepted under their own names."""

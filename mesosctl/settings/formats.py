@@ -295,10 +295,9 @@ def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
 
 
 class _File(ScalarKind):
-    """The base class of the kinds that read the path of a file on the machine that runs mesosctl.
+    """Reads the path of a file on the machine that runs mesosctl. The file may be missing."""
 
-    `register_file` resolves the path, and records that the inventory depends on the file.
-    """
+    expected = "a path on this machine"
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         text = super().read(node, path, reader)
@@ -308,7 +307,7 @@ class _File(ScalarKind):
 
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         """Return the key's value for this file, or report an error and return `INVALID`."""
-        raise NotImplementedError
+        return file
 
     def parse(self, text: str) -> str:
         if not text:
@@ -322,21 +321,10 @@ class _File(ScalarKind):
 class FilePath(_File):
     """Reads the path of a file, and warns if the file does not exist."""
 
-    expected = "a path on this machine"
-
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         # `Path.is_file` would raise an error for an impossible name, such as a name that is too long.
         if not os.path.isfile(file):
             reader.warning(mark, f"the file {file} does not exist")
-        return file
-
-
-class BundleFile(_File):
-    """Reads the path of an offline bundle. The file may be missing, because `mesosctl bundle create` makes it later."""
-
-    expected = "a path on this machine"
-
-    def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         return file
 
 
@@ -570,7 +558,7 @@ class AttributeValue(ScalarKind):
 
 PROXY_ADDRESS = ProxyAddressKind()
 FILE = FilePath()
-BUNDLE = BundleFile()
+BUNDLE = _File()  # `mesosctl bundle create` may make the file later
 ACLS = _AclFile("access control lists of Mesos, a JSON object", user_files.SETTINGS, _check_json_object)
 AUTHORITIES = FileContent("certificates as PEM", user_files.KEYS, extract_certificates)
 CERTIFICATES = FileContent("certificates as PEM", user_files.KEYS, check_certificates)

@@ -15,6 +15,7 @@ from mesosctl.settings import formats as form
 from mesosctl.settings import host_range
 from mesosctl.settings.kinds import ScalarKind, Text, Wrong
 from mesosctl.support.text import bracket_ipv6
+lazy from mesosctl.support.addresses import is_address
 
 SYNTAX = "[NAME=][USER@]ADDRESS[:PORT]"
 _ENTRY = (
@@ -65,7 +66,7 @@ def parse(text: str) -> HostEntry:
 
     # Put a bare IPv6 address in brackets, so that its last groups are not read as ports.
     without_name_and_user = text.rpartition("=")[2].rpartition("@")[2]
-    if _is_ipv6(without_name_and_user):
+    if without_name_and_user.count(":") > 1 and is_address(without_name_and_user):
         text = re.sub(r"[^=@]+$", r"[\g<0>]", text)
 
     match = re.fullmatch(_ENTRY, text)
@@ -127,13 +128,6 @@ def merge_entries(first: HostEntry, second: HostEntry) -> HostEntry:
                 expected=f"one {part} for each host; it is enough to give it once",
             )
     return first
-
-
-def _is_ipv6(text: str) -> bool:
-    try:
-        return text.count(":") > 1 and bool(form.parse_ip_address(text))
-    except Wrong:
-        return False
 
 
 def _parse_name(text: str) -> str:

@@ -101,17 +101,14 @@ class ScalarKind(Kind):
 class Text(ScalarKind):
     """Text that must match `pattern`, pass the function `parse`, or both. `parse` may also normalise the text."""
 
-    def __init__(
-        self, expected: str, pattern: str = "", parse: Callable[[str], Any] | None = None, suggestion: str = ""
-    ) -> None:
+    def __init__(self, expected: str, pattern: str = "", parse: Callable[[str], Any] | None = None) -> None:
         self.expected = expected
         self.pattern = pattern
-        self.suggestion = suggestion
         self._parse = parse
 
     def parse(self, text: str) -> Any:
         if not text or (self.pattern and not re.fullmatch(self.pattern, text)):
-            raise Wrong(suggestion=self.suggestion)
+            raise Wrong
         return self._parse(text) if self._parse else text
 
     def schema(self) -> dict[str, Any]:

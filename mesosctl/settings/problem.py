@@ -50,7 +50,9 @@ class InventoryProblem:
         """Return the position and the message, followed by the source line, what was expected and a suggestion."""
         lines = [f"{self.place}: {self.severity}: {printable_line(self.message)}"]
         if self.source.strip():
-            lines += ["  " + line for line in _format_source_with_caret(self.source, self.caret)]
+            shown = printable_line(self.source)
+            padding = "".join(map(_make_padding, shown[: self.caret]))
+            lines += [f"  {shown}", f"  {padding}^"]
         if self.expected:
             lines.append(f"  expected: {printable_line(self.expected)}")
         if self.suggestion:
@@ -90,12 +92,6 @@ def find_closest_match(word: str, choices: Iterable[str], *, min_similarity: flo
     by_normalized = {normalize(choice): choice for choice in choices}
     matches = difflib.get_close_matches(normalize(word), by_normalized, n=1, cutoff=min_similarity)
     return by_normalized[matches[0]] if matches else ""
-
-
-def _format_source_with_caret(source: str, caret: int) -> tuple[str, str]:
-    """Return two lines: the source line, made safe for a terminal, and a line with a caret under the position."""
-    shown = printable_line(source)
-    return shown, "".join(_make_padding(c) for c in shown[:caret]) + "^"
 
 
 def _make_padding(character: str) -> str:
