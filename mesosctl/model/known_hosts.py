@@ -28,8 +28,6 @@ class HostKeyEntry:
     """The key's type and its base64 text, separated by a space."""
     line: int
     revoked: bool
-    authority: bool = False
-    """Whether this is the key of a CA that signs host certificates, and not a host's own key."""
     comment: str = ""
 
 
@@ -153,7 +151,7 @@ class KnownHosts:
             return
 
         names_field, key_type, key_text = fields[:3]
-        entry = HostKeyEntry(f"{key_type} {key_text}", number, revoked, authority, " ".join(fields[3:]))
+        entry = HostKeyEntry(f"{key_type} {key_text}", number, revoked, " ".join(fields[3:]))
         if revoked:
             self._revoked.add(entry.key)
             self._revocations.add(names_field, entry)

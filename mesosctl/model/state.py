@@ -37,148 +37,114 @@ def read_lines_or_empty(path: Path) -> list[str]:
         return []
 
 
+class _File:
+    """An attribute of `ClusterState` whose value is the path of the file `name` in the state folder."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, state: ClusterState, owner: type) -> Path:
+        return state.folder / self._name
+
+
 @frozen()
 class ClusterState:
     """The paths of the files in one cluster's state folder (`Cluster.state_dir`). None of the files has to exist."""
 
     folder: Path
 
+    superseded = _File(".superseded")
+    """A marker in the folder that a renamed cluster has left. It contains the path of the next folder."""
+
+    format = _File("format")
+    """The version number of the folder's layout.
+
+    This release of mesosctl never writes the file. It is reserved for a future release that changes the layout.
+    """
+
+    record = _File("record.json")
+    """This machine's copy of the cluster record.
+
+    The record is stored on the servers. It lists the cluster's hosts, and the history of changes to that list.
+    """
+
+    machine = _File(".machine")
+    """A random token that identifies this machine as the author of changes in the cluster record.
+
+    Like all hidden files in the folder, this file is not exported.
+    """
+
+    inventories = _File(".inventories")
+    """The paths of the inventory files that have been used for this cluster on this machine, one on each line."""
+
+    imported = _File(".imported")
+    """A marker that `mesosctl state import` leaves in the folder. It contains the path of the cluster's inventory.
+
+    The file is deleted when mesosctl next contacts the cluster.
+    """
+
+    borrowed_key = _File(".borrowed-key")
+    """The public half of another operator's SSH key, which came to this machine with `mesosctl state import`."""
+
+    members = _File("members")
+    """The addresses of the cluster's servers, one on each line, as written by `format_route`.
+
+    mesosctl uses this file to find out which of several folders belongs to a cluster. The file exists only if
+    several clusters have the same name, or if mesosctl chose the name.
+    """
+
+    learned = _File("learned.json")
+    """What the last command found out about the hosts, such as their addresses, as JSON.
+
+    Commands that do not examine the hosts read this file instead.
+    """
+
+    known_hosts = _File("known_hosts")
+    """Host keys that `hosts trust` stored, in OpenSSH's format."""
+
+    operator_key = _File("id_ed25519")
+    """The SSH key with which the control machine logs in to the hosts."""
+
+    operator_public = _File("id_ed25519.pub")
+
+    node_key = _File("nodes_ed25519")
+    """The SSH key with which the masters log in to all hosts."""
+
+    node_public = _File("nodes_ed25519.pub")
+
+    replaced_keys = _File("replaced_keys")
+    """The public halves of the SSH keys that this machine has replaced, one on each line."""
+
+    secrets = _File("secrets.json")
+    """The certificates and passwords of a cluster with `secure: true`, as JSON."""
+
+    authorities = _File("ca.pem")
+    """The CA certificates with which browsers and other clients verify the cluster's servers."""
+
+    password = _File("operator-password")
+    """The password of the `operator` account, in a file of its own for people to read."""
+
+    users = _File("users.json")
+    """The accounts that were created with `mesosctl user`, and the hashes of their passwords, as JSON."""
+
+    secret_keys = _File("secret-keys")
+    """The keys that encrypt the secrets of apps, one on each line."""
+
+    revisions = _File("revisions.json")
+    """Identifies the versions of the inventory and its files that were last exported or imported, as JSON."""
+
+    audit = _File("audit.jsonl")
+    """The audit log, with one JSON object on each line."""
+
+    fill_progress = _File(".fill-progress")
+    """The apps that an unfinished `restore` or `volume import` has already filled, as JSON."""
+
+    lock = _File("lock")
+
     @property
     def cluster_name(self) -> str:
         """The folder's name without a suffix such as `+2`."""
         return self.folder.name.partition("+")[0]
-
-    @property
-    def superseded(self) -> Path:
-        """A marker in the folder that a renamed cluster has left. It contains the path of the next folder."""
-        return self.folder / ".superseded"
-
-    @property
-    def format(self) -> Path:
-        """The version number of the folder's layout.
-
-        This release of mesosctl never writes the file. It is reserved for a future release that changes the layout.
-        """
-        return self.folder / "format"
-
-    @property
-    def record(self) -> Path:
-        """This machine's copy of the cluster record.
-
-        The record is stored on the servers. It lists the cluster's hosts, and the history of changes to that list.
-        """
-        return self.folder / "record.json"
-
-    @property
-    def machine(self) -> Path:
-        """A random token that identifies this machine as the author of changes in the cluster record.
-
-        Like all hidden files in the folder, this file is not exported.
-        """
-        return self.folder / ".machine"
-
-    @property
-    def inventories(self) -> Path:
-        """The paths of the inventory files that have been used for this cluster on this machine, one on each line."""
-        return self.folder / ".inventories"
-
-    @property
-    def imported(self) -> Path:
-        """A marker that `mesosctl state import` leaves in the folder. It contains the path of the cluster's inventory.
-
-        The file is deleted when mesosctl next contacts the cluster.
-        """
-        return self.folder / ".imported"
-
-    @property
-    def borrowed_key(self) -> Path:
-        """The public half of another operator's SSH key, which came to this machine with `mesosctl state import`."""
-        return self.folder / ".borrowed-key"
-
-    @property
-    def members(self) -> Path:
-        """The addresses of the cluster's servers, one on each line, as written by `format_route`.
-
-        mesosctl uses this file to find out which of several folders belongs to a cluster. The file exists only if
-        several clusters have the same name, or if mesosctl chose the name.
-        """
-        return self.folder / "members"
-
-    @property
-    def learned(self) -> Path:
-        """What the last command found out about the hosts, such as their addresses, as JSON.
-
-        Commands that do not examine the hosts read this file instead.
-        """
-        return self.folder / "learned.json"
-
-    @property
-    def known_hosts(self) -> Path:
-        """Host keys that `hosts trust` stored, in OpenSSH's format."""
-        return self.folder / "known_hosts"
-
-    @property
-    def operator_key(self) -> Path:
-        """The SSH key with which the control machine logs in to the hosts."""
-        return self.folder / "id_ed25519"
-
-    @property
-    def operator_public(self) -> Path:
-        return self.folder / "id_ed25519.pub"
-
-    @property
-    def node_key(self) -> Path:
-        """The SSH key with which the masters log in to all hosts."""
-        return self.folder / "nodes_ed25519"
-
-    @property
-    def node_public(self) -> Path:
-        return self.folder / "nodes_ed25519.pub"
-
-    @property
-    def replaced_keys(self) -> Path:
-        """The public halves of the SSH keys that this machine has replaced, one on each line."""
-        return self.folder / "replaced_keys"
-
-    @property
-    def secrets(self) -> Path:
-        """The certificates and passwords of a cluster with `secure: true`, as JSON."""
-        return self.folder / "secrets.json"
-
-    @property
-    def authorities(self) -> Path:
-        """The CA certificates with which browsers and other clients verify the cluster's servers."""
-        return self.folder / "ca.pem"
-
-    @property
-    def password(self) -> Path:
-        """The password of the `operator` account, in a file of its own for people to read."""
-        return self.folder / "operator-password"
-
-    @property
-    def users(self) -> Path:
-        """The accounts that were created with `mesosctl user`, and the hashes of their passwords, as JSON."""
-        return self.folder / "users.json"
-
-    @property
-    def secret_keys(self) -> Path:
-        """The keys that encrypt the secrets of apps, one on each line."""
-        return self.folder / "secret-keys"
-
-    @property
-    def revisions(self) -> Path:
-        """Identifies the versions of the inventory and its files that were last exported or imported, as JSON."""
-        return self.folder / "revisions.json"
-
-    @property
-    def audit(self) -> Path:
-        """The audit log, with one JSON object on each line."""
-        return self.folder / "audit.jsonl"
-
-    @property
-    def fill_progress(self) -> Path:
-        """The apps that an unfinished `restore` or `volume import` has already filled, as JSON."""
-        return self.folder / ".fill-progress"
 
     def drain(self, host: str) -> Path:
         """Return the JSON file that lists the apps that were scaled up in order to move their tasks off this host.
@@ -194,10 +160,6 @@ class ClusterState:
         the host has left.
         """
         return self.folder / f".leaving-{host}"
-
-    @property
-    def lock(self) -> Path:
-        return self.folder / "lock"
 
 
 def list_folders_named(name: str) -> list[ClusterState]:
