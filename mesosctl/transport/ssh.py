@@ -429,11 +429,6 @@ class SshConnection:
     def login_method(self) -> LoginMethod:
         return self._connection.login_method
 
-    @property
-    def is_connected(self) -> bool:
-        """False once the client has noticed that the connection has ended."""
-        return self._connection.is_connected
-
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
         """Run a sh program as root, and call `on_line` with each line of its output.
 

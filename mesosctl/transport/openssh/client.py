@@ -55,8 +55,8 @@ class ControlConnection:
     def open_tunnel(self, address: str, port: int, timeout: float) -> OpenSshTunnel:
         try:
             return OpenSshTunnel(self._control, address, port, timeout)
-        except RequestRefused as error:
-            raise self._explain_refused_tunnel(str(error)) from None
+        except RequestRefused:
+            raise self._explain_refused_tunnel() from None
         except TimeoutError:
             if not self._is_server_answering():
                 raise ConnectionLost(f"no answer within {timeout:g} s") from None
@@ -65,7 +65,7 @@ class ControlConnection:
     def close(self) -> None:
         self._control.close()
 
-    def _explain_refused_tunnel(self, reason: str) -> ChannelException:
+    def _explain_refused_tunnel(self) -> ChannelException:
         """Return the error for a tunnel. The control socket does not pass on the server's reason."""
         return ChannelException(OPEN_FAILED_CONNECT_FAILED, "the connection was refused, or forwarding is forbidden")
 
@@ -106,14 +106,14 @@ class OpenSshConnection(ControlConnection):
         self._login.process.close()
         super().close()
 
-    def _explain_refused_tunnel(self, reason: str) -> ChannelException:
+    def _explain_refused_tunnel(self) -> ChannelException:
         """Return the error for a tunnel, with the server's latest reason in the log of `ssh`."""
         failures = []
         with suppress(OSError), (self._login.process.folder / LOG).open("rb") as log:
             log.seek(max(0, log.seek(0, os.SEEK_END) - LOG_TAIL_BYTES))
             failures = re.findall(r"open failed: ([a-z ]+): ([^\r\n]*)", log.read().decode(errors="replace"))
         if not failures:
-            return super()._explain_refused_tunnel(reason)
+            return super()._explain_refused_tunnel()
 
         kind, text = failures[-1]
         if kind == "administratively prohibited":

@@ -55,9 +55,6 @@ class CommandSession(ABC):
         """The last 4 KiB of standard error."""
         return self._errors.decode("utf-8", "replace")
 
-    def forget_errors(self) -> None:
-        self._errors = b""
-
     def resume(self, deadline: float) -> None:
         """Prepare an idle session for new work, with a new deadline.
 
@@ -65,7 +62,7 @@ class CommandSession(ABC):
         """
         self.deadline = deadline
         self.reset_silence_timer()
-        self.forget_errors()
+        self._errors = b""
 
     def reset_silence_timer(self) -> None:
         """Count the server's silence from now on.
