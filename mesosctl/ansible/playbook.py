@@ -11,8 +11,6 @@ A host can have one name in Ansible and another in the cluster, and `Playbook` t
 import hashlib
 import json
 import os
-import secrets
-import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -36,8 +34,9 @@ from mesosctl.inventory.extends import read_with_shared_files
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
+from mesosctl.model.report import new_run_id
 
-RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
+RUN_ID = new_run_id()
 """The id of this playbook run. All tasks get the same id, because Ansible imports this module before it forks."""
 UNDEFINED_VARIABLE_ERRORS = (AnsibleUndefinedVariable, UndefinedError)
 
