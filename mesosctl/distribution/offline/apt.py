@@ -67,19 +67,11 @@ class AptRoot(PackageRoot):
     Callers use `update`, then `find_missing_downloads` and `fetch`, and finally `build_repository`.
     """
 
-    def __init__(
-        self,
-        folder: Path,
-        system: TargetSystem,
-        source: str | None = None,
-        settings: str = "",
-        others: Sequence[SignedRepository] = (),
-    ) -> None:
+    def __init__(self, folder: Path, system: TargetSystem, others: Sequence[SignedRepository] = ()) -> None:
         """Create apt's directories and configuration in `folder`. Raises RefusedError if apt is not installed.
 
-        By default, apt uses this machine's mirrors and download settings. To use other mirrors, pass the text of a
-        sources.list as `source`. To use other settings, pass the text of an apt.conf as `settings`. `others` are
-        additional repositories that the cluster needs, such as Docker's.
+        apt uses this machine's mirrors and download settings. `others` are additional repositories that the cluster
+        needs, such as Docker's.
         """
         super().__init__(folder, system)
         if not shutil.which("apt-get"):
@@ -88,7 +80,7 @@ class AptRoot(PackageRoot):
                 fix="run this on a machine or in a container with Debian or Ubuntu",
             )
 
-        self._source = source or make_sources_list(system)
+        self._source = make_sources_list(system)
         self._others = others
         self._archives = self._root / "var/cache/apt/archives"
         for path in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg"):
@@ -102,7 +94,7 @@ class AptRoot(PackageRoot):
             CONFIGURATION.format(
                 root=self._root,
                 architecture=ARCHITECTURES[system.architecture],
-                settings=settings or debian.read_download_settings(),
+                settings=debian.read_download_settings(),
             )
         )
 

@@ -280,8 +280,6 @@ def _translate_read_errors(path: Path) -> Iterator[None]:
     """Turn an OSError from reading the bundle at `path` into a MesosctlError with advice."""
     try:
         yield
-    except tarfile.TarError:
-        raise
     except OSError as error:
         fix = "copy the bundle there, or create one with: mesosctl bundle create"
         raise MesosctlError(f"cannot be read: {error.strerror}", where=str(path), fix=fix) from None

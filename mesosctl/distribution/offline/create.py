@@ -7,7 +7,6 @@ downloads stay in the working folder until the bundle is written, so that an int
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from functools import partial
 from pathlib import Path
 
 from mesosctl import __version__
@@ -92,18 +91,7 @@ class BundleMaker:
         """
         files: dict[str, Path] = {}
         for system in self.systems:
-            root = self._roots[system.folder]
-            size = sum(download.size for download in self.downloads[system.folder])
-            report_progress = partial(
-                _report_download_progress,
-                on_progress,
-                f"packages of {system.name}",
-                root.count_downloaded_bytes(),
-                size,
-            )
-            for names in root.list_package_groups():
-                root.fetch(names, report_progress)
-            files |= {f"{system.folder}/{name}": path for name, path in root.build_repository().items()}
+            files |= self._fetch_packages(system, on_progress)
 
         for declared in self.list_tarballs():
             # `location` is an inventory key, such as `zookeeper.tarball.location`. Show it without its last part.
@@ -138,6 +126,15 @@ class BundleMaker:
         )
         return manifest, files
 
+    def _fetch_packages(self, system: TargetSystem, on_progress: ReportProgress) -> dict[str, Path]:
+        """Download a system's packages, and return them and their index by their paths in the bundle."""
+        root = self._roots[system.folder]
+        size = sum(download.size for download in self.downloads[system.folder])
+        from_earlier_runs = root.count_downloaded_bytes()
+        for names in root.list_package_groups():
+            root.fetch(names, lambda total: on_progress(f"packages of {system.name}", total - from_earlier_runs, size))
+        return {f"{system.folder}/{name}": path for name, path in root.build_repository().items()}
+
     def _check_repo_files(self) -> None:
         """Raise UsageError unless the `--repo` files match the systems.
 
@@ -169,7 +166,7 @@ class BundleMaker:
         others = requirements.list_extra_repositories(self.cluster, system)
         if system.manager == "dnf":
             return DnfRoot(folder, system, self.repo_files, others)
-        return AptRoot(folder, system, others=others)
+        return AptRoot(folder, system, others)
 
     def _list_platforms(self) -> list[Platform]:
         """Return the distinct platforms (Python, architecture, libc) for which the runtime must be packed."""
@@ -187,17 +184,6 @@ class BundleMaker:
                 if runs_bundled(self.cluster, host, facts) and (platform := platform_of(host, facts)):
                     platforms[platform] = None
         return list(platforms)
-
-
-def _report_download_progress(
-    report_progress: ReportProgress, description: str, bytes_before: int, size: int, bytes_now: int
-) -> None:
-    """Report how many of `size` bytes this run has downloaded.
-
-    `bytes_now` is the current size of all downloaded files. It includes `bytes_before`, which earlier runs have
-    downloaded.
-    """
-    report_progress(description, bytes_now - bytes_before, size)
 
 
 def make_bundle(maker: BundleMaker, path: Path, report_progress: ReportProgress) -> OfflineBundle:

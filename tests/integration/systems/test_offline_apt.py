@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.distribution.offline import requirements
+from mesosctl.distribution import debian
+from mesosctl.distribution.offline import apt, requirements
 from mesosctl.distribution.offline.apt import AptRoot
 from mesosctl.engine.scripts import render_script
 from mesosctl.errors import MesosctlError
@@ -18,20 +19,23 @@ DIRECT = 'Acquire::http::Proxy "DIRECT";\n'
 SYSTEM = requirements.parse_system("debian:12", "x86_64")
 
 
-@pytest.fixture
-def source(tmp_path: Path) -> Iterator[str]:
-    """A sources.list for a signed repository with the packages app, lib and other; app needs lib."""
+@pytest.fixture(autouse=True)
+def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Point apt at a signed repository with the packages app, lib and other; app needs lib."""
     repository = tmp_path / "repository"
     deb(repository, "app", "1:2.0", "lib (>= 1)")
     deb(repository, "lib", "1.5")
     deb(repository, "other", "1")
     sign_debs(repository)
     with served(repository) as address:
-        yield f"deb [signed-by={repository}/key.gpg] {address} ./\n"
+        sources_list = f"deb [signed-by={repository}/key.gpg] {address} ./\n"
+        monkeypatch.setattr(apt, "make_sources_list", lambda system: sources_list)
+        monkeypatch.setattr(debian, "read_download_settings", lambda: DIRECT)
+        yield
 
 
-def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> None:
-    root = AptRoot(tmp_path / "root", SYSTEM, source, DIRECT)
+def test_packages_come_with_their_dependencies(tmp_path: Path) -> None:
+    root = AptRoot(tmp_path / "root", SYSTEM)
     root.update()
     assert {each.file for each in root.find_missing_downloads(["app"])} == {"app_1%3a2.0_all.deb", "lib_1.5_all.deb"}
     root.fetch(["app"], lambda arrived: None)
@@ -57,15 +61,15 @@ def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> N
     assert subprocess.run(download, capture_output=True).returncode, "a package of another source"
 
 
-def test_a_repository_that_was_changed_is_refused(source: str, tmp_path: Path) -> None:
+def test_a_repository_that_was_changed_is_refused(tmp_path: Path) -> None:
     index = tmp_path / "repository/Packages"
     index.write_text(index.read_text().replace("1.5", "1.6"))
     with pytest.raises(MesosctlError, match="apt cannot get the packages"):
-        AptRoot(tmp_path / "root", SYSTEM, source, DIRECT).update()
+        AptRoot(tmp_path / "root", SYSTEM).update()
 
 
-def test_only_what_the_lists_have_gets_into_a_bundle(source: str, tmp_path: Path) -> None:
-    root = AptRoot(tmp_path / "root", SYSTEM, source, DIRECT)
+def test_only_what_the_lists_have_gets_into_a_bundle(tmp_path: Path) -> None:
+    root = AptRoot(tmp_path / "root", SYSTEM)
     root.update()
     root.fetch(["app"], lambda arrived: None)
     archives = tmp_path / "root/var/cache/apt/archives"
@@ -78,8 +82,8 @@ def test_only_what_the_lists_have_gets_into_a_bundle(source: str, tmp_path: Path
     assert root.find_missing_downloads(["app"])
 
 
-def test_a_package_that_is_not_there_is_named(source: str, tmp_path: Path) -> None:
-    root = AptRoot(tmp_path / "root", SYSTEM, source, DIRECT)
+def test_a_package_that_is_not_there_is_named(tmp_path: Path) -> None:
+    root = AptRoot(tmp_path / "root", SYSTEM)
     root.update()
     with pytest.raises(MesosctlError, match="Unable to locate package nothing"):
         root.find_missing_downloads(["nothing"])
