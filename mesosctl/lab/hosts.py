@@ -16,6 +16,7 @@ from mesosctl.distribution.debian import Release
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.lab.docker import DockerEngine, DockerError, make_tar_archive
 from mesosctl.lab.state import LabState
+from mesosctl.model.private_files import write_private
 from mesosctl.support.atomic_files import write_atomically
 
 START_TIMEOUT = 300.0
@@ -154,7 +155,7 @@ class Lab:
 
         A host that is off applies the cuts at its next boot.
         """
-        self.state.write(self.state.cuts, json.dumps(cuts))
+        write_private(self.state.cuts, json.dumps(cuts))
 
         def apply(host: LabHost) -> None:
             addresses = [self.host(other).address for other in cuts.get(host.name, ())]

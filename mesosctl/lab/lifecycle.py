@@ -33,6 +33,7 @@ from mesosctl.lab.machine import (
 )
 from mesosctl.lab.state import Progress, hold_machine_lock, lab_state
 from mesosctl.lab.user_image import UserImage, ensure_host_image
+from mesosctl.model.private_files import write_private
 
 LABEL = "mesosctl.lab"
 VALID_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,19}")
@@ -192,9 +193,9 @@ def _create_lab(
         read_host_keys = ["sh", "-c", "cut -d ' ' -f 1,2 /etc/ssh/ssh_host_*_key.pub"]
         host_keys[host.name] = docker.run("exec", host.container, *read_host_keys).splitlines()
     known_hosts_lines = [f"{host.name},{host.address} {key}\n" for host in hosts for key in host_keys[host.name]]
-    state.write(state.known_hosts, "".join(known_hosts_lines))
+    write_private(state.known_hosts, "".join(known_hosts_lines))
     addresses = {host.name: host.address for host in hosts}
-    state.write(state.inventory, render_lab_inventory(name, addresses, host_keys, state.key))
+    write_private(state.inventory, render_lab_inventory(name, addresses, host_keys, state.key))
     return Lab(name=name, image=kind, hosts=tuple(hosts), docker=docker, state=state, release=str(release))
 
 

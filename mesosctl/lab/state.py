@@ -61,22 +61,18 @@ class LabState:
         """The JSON file that lists which hosts are cut off from each other by a simulated network partition."""
         return self.directory / "cuts.json"
 
-    def write(self, path: Path, content: str) -> None:
-        """Write one of the lab's files atomically, with mode 0600."""
-        write_private(path, content)
-
     def ensure_public_key(self) -> str:
         """Return the lab's public SSH key, and generate the key pair first if there is none."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         if not self.key.exists():
             new_key = Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption())
-            self.write(self.key, new_key.decode())
+            write_private(self.key, new_key.decode())
         private = load_ssh_private_key(self.key.read_bytes(), password=None)
         return private.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
 
     def generate_password(self) -> str:
         password = secrets.token_hex(16)
-        self.write(self.password, password)
+        write_private(self.password, password)
         return password
 
     def remove(self) -> None:
