@@ -11,12 +11,10 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from mesosctl.inventory.spec import INVENTORY
+from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import may_contain_secret
 from mesosctl.settings.section import Section
 from mesosctl.support.text import list_some
-
-KeyPath = tuple[str, ...]
-"""The path of a key of the inventory, such as `("mesos", "agent", "port")`."""
 
 
 class Remark(NamedTuple):

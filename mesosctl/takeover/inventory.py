@@ -16,8 +16,9 @@ from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.yaml_text import format_comment, format_flow
 from mesosctl.model import DeclaredCluster
 from mesosctl.model.old_defaults import NO_EDITION, list_missing_lines
+from mesosctl.settings.reader import KeyPath
 from mesosctl.takeover.cluster import UnsurveyedHost
-from mesosctl.takeover.draft import Draft, KeyPath, keys_of
+from mesosctl.takeover.draft import Draft, keys_of
 
 HEADER_COMMENT = """\
 The inventory of a cluster that was set up by hand, read from its hosts by `mesosctl init --from`.

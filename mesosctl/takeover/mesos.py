@@ -160,10 +160,7 @@ def _draft_zk_path(
         password = draft.refer_to_secret(
             "ZK_PASSWORD", f"the password of ZooKeeper's user {zk_address.username}, as on {host}"
         )
-        draft.values.setdefault("zookeeper", {})["credentials"] = {
-            "username": zk_address.username,
-            "password": password,
-        }
+        draft.put(("zookeeper", "credentials"), {"username": zk_address.username, "password": password})
 
 
 def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:

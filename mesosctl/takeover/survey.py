@@ -24,8 +24,6 @@ class FoundProcess:
 
     program: str
     """`zookeeper`, `mesos-master`, `mesos-agent` or `marathon`."""
-    unit: str
-    """The systemd unit that it belongs to, or "" if it was started by hand."""
     user: str
     arguments: tuple[str, ...]
     environment: Mapping[str, str]
@@ -151,12 +149,11 @@ def _decode_base64(text: str) -> str:
 
 
 def _parse_process(text: str) -> FoundProcess:
-    """Parse the script's line for a process. `-` stands for an empty field, and the last two fields are base64."""
+    """Parse the script's line for a process. The last two fields are base64."""
     # If the environment is empty, the line is one field short. The appended "" fills that gap.
-    _pid, program, unit, user, _executable, arguments, environment = [*text.split(" "), ""][:7]
+    _pid, program, _unit, user, _executable, arguments, environment = [*text.split(" "), ""][:7]
     return FoundProcess(
         program=program,
-        unit=unit.strip("-"),
         user=user,
         arguments=tuple(_decode_base64(arguments).splitlines()),
         environment=parse_variables(_decode_base64(environment).splitlines()),
