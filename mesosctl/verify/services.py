@@ -87,15 +87,3 @@ def assert_open_files_limit(host: Host, name: str, minimum: int) -> None:
         assert pid_match, f"its init script says: {status}"
         limit = host.check_output("awk '/^Max open files/ { print $4 }' /proc/%s/limits", pid_match[0])
     assert limit in ("infinity", "unlimited") or int(limit) >= minimum, f"it may open {limit} files"
-
-
-def read_env_file(host: Host, path: str, prefix: str) -> dict[str, str]:
-    """Source a shell file on the host, and return the exported variables whose names begin with `prefix`.
-
-    The prefix is removed from the names in the result.
-    """
-    script = '[ -e "$0" ] || { echo "$0 is missing" >&2; exit 1; }; . "$0"; env'
-    # `env -i` starts with an empty environment. The path becomes the script's $0.
-    text = host.check_output("env -i PATH=/usr/bin:/bin sh -c %s %s", script, path)
-    pairs = (line.partition("=") for line in text.splitlines())
-    return {name.removeprefix(prefix): value for name, _, value in pairs if name.startswith(prefix)}

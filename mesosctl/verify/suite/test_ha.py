@@ -11,15 +11,13 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import Ask, ask_all
-from mesosctl.verify.services import read_env_file
 from mesosctl.verify.suite.test_mesos import (
-    FLAG_PREFIX,
     format_host_port,
-    get_config_dir,
     has_zookeeper,
     list_zookeeper_servers,
     parse_zk_url,
     read_address_flag,
+    read_flags,
 )
 
 TITLE = "HA"
@@ -32,7 +30,7 @@ def has_several_masters(cluster: Cluster) -> bool:
 @check(Role.MASTER, when=has_zookeeper)
 def test_master_zookeeper(host: Host, cluster: Cluster) -> None:
     """The master is elected in the cluster's ZooKeeper"""
-    flags = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", FLAG_PREFIX)
+    flags = read_flags(host, cluster, "master")
     # The flag `zk` is either a ZooKeeper URL, or the path of a file that contains the URL.
     configured = read_address_flag(host, flags.get("zk", ""))
     assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (
@@ -43,7 +41,7 @@ def test_master_zookeeper(host: Host, cluster: Cluster) -> None:
 @check(Role.MASTER, when=has_zookeeper)
 def test_master_quorum(host: Host, cluster: Cluster) -> None:
     """The quorum is a majority of the masters"""
-    configured = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", FLAG_PREFIX).get("quorum", "")
+    configured = read_flags(host, cluster, "master").get("quorum", "")
     assert configured.isdigit(), f"MESOS_quorum is {configured or 'not set'}"
     assert int(configured) > len(cluster.with_role(Role.MASTER)) / 2, f"{configured} is not a majority"
 

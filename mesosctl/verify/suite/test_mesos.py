@@ -24,18 +24,25 @@ from mesosctl.verify.services import (
     assert_restarts_on_exit,
     assert_running,
     assert_starts_at_boot,
-    read_env_file,
 )
 
 TITLE = "Mesos"
-
-FLAG_PREFIX = "MESOS_"
-"""Mesos reads each flag from an environment variable with this prefix."""
 
 
 def get_config_dir(cluster: Cluster) -> str:
     """Return the folder of Mesos' environment files: PREFIX/etc/mesos, or /etc/mesos if the prefix is /usr."""
     return "/etc/mesos" if cluster.mesos.prefix == "/usr" else f"{cluster.mesos.prefix}/etc/mesos"
+
+
+def read_flags(host: Host, cluster: Cluster, program: str) -> dict[str, str]:
+    """Source `mesos-PROGRAM-env.sh` on the host, and return the flags that it exports as `MESOS_…` variables."""
+    script = '[ -e "$0" ] || { echo "$0 is missing" >&2; exit 1; }; . "$0"; env'
+    path = f"{get_config_dir(cluster)}/mesos-{program}-env.sh"
+    # `env -i` starts with an empty environment. The path becomes the script's $0.
+    text = host.check_output("env -i PATH=/usr/bin:/bin sh -c %s %s", script, path)
+
+    pairs = (line.partition("=") for line in text.splitlines())
+    return {name.removeprefix("MESOS_"): value for name, _, value in pairs if name.startswith("MESOS_")}
 
 
 def list_zookeeper_servers(cluster: Cluster) -> list[str]:
@@ -76,7 +83,7 @@ def has_zookeeper(cluster: Cluster) -> bool:
 @check(Role.MASTER)
 def test_master_environment(host: Host, cluster: Cluster) -> None:
     """mesos-master-env.sh has the declared directories and port"""
-    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", FLAG_PREFIX)
+    actual = read_flags(host, cluster, "master")
     expected = {
         "work_dir": cluster.mesos.master.work_dir,
         "log_dir": cluster.mesos.log_dir,
@@ -90,7 +97,7 @@ def test_master_environment(host: Host, cluster: Cluster) -> None:
 @check(Role.AGENT)
 def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
     """mesos-agent-env.sh has the declared directories, port and containerizers"""
-    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", FLAG_PREFIX)
+    actual = read_flags(host, cluster, "agent")
     agent = cluster.agent(node)
     expected = {
         "work_dir": agent.work_dir,
@@ -110,8 +117,8 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
 @check(Role.AGENT)
 def test_slave_environment(host: Host, cluster: Cluster) -> None:
     """mesos-slave-env.sh, the guide's name for the same file, has the same content"""
-    agent_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", FLAG_PREFIX)
-    slave_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-slave-env.sh", FLAG_PREFIX)
+    agent_variables = read_flags(host, cluster, "agent")
+    slave_variables = read_flags(host, cluster, "slave")
     assert agent_variables == slave_variables, "the two files differ"
 
 
@@ -203,7 +210,7 @@ def test_work_dir_survives_a_boot(host: Host, node: Node, cluster: Cluster) -> N
 @check(Role.AGENT)
 def test_agent_master(host: Host, cluster: Cluster) -> None:
     """The agent uses the masters' address in ZooKeeper"""
-    flags = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", FLAG_PREFIX)
+    flags = read_flags(host, cluster, "agent")
     configured = read_address_flag(host, flags.get("master", ""))
     if has_zookeeper(cluster):
         assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (

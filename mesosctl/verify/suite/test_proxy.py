@@ -17,7 +17,7 @@ from testinfra.host import Host
 from mesosctl.engine.scripts import TELL, render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_detours, proxy_overrides, proxy_processes
-from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role, Secret
+from mesosctl.model import Cluster, ProxyUrl, Role, Secret
 from mesosctl.model import Host as Node
 from mesosctl.model.user_account import UserAccount
 from mesosctl.settings.proxy_syntax import split_port
@@ -48,12 +48,7 @@ URL_CREDENTIALS = re.compile(r"//[^/@]*@")
 
 def configures_tool(name: str) -> When:
     """Return a condition for `@check`: the cluster has a proxy, and mesosctl configures the tool `name` to use it."""
-
-    def is_configured(cluster: Cluster) -> bool:
-        tools: ProxyTools = cluster.proxy.tools
-        return cluster.proxy.configured and bool(getattr(tools, name))
-
-    return is_configured
+    return lambda cluster: cluster.proxy.configured and bool(getattr(cluster.proxy.tools, name))
 
 
 def reveal_password(password: Secret) -> str:
