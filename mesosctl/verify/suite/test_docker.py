@@ -1,9 +1,4 @@
-"""The checks that `mesosctl verify` runs for the Docker engine on every agent, and for the engine's package repository.
-
-Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
-role. With `when=CONDITION`, the test runs only if the cluster meets the condition. The fixture `host` runs commands on
-the tested host (testinfra).
-"""
+"""The checks that `mesosctl verify` runs for the Docker engine on every agent, and for its package repository."""
 
 import configparser
 from collections.abc import Callable, Mapping

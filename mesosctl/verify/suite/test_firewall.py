@@ -1,8 +1,4 @@
-"""The checks that `mesosctl verify` runs for each host's firewall, if mesosctl manages the firewall.
-
-Each test is one check, and its docstring is its title in the report. `@check` runs a test on every host, or only on the
-hosts with a given role. With `when=CONDITION`, the test runs only if the cluster meets the condition.
-"""
+"""The checks that `mesosctl verify` runs for each host's firewall, if mesosctl manages the firewall."""
 
 import re
 from collections.abc import Callable

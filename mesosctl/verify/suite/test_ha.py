@@ -1,9 +1,4 @@
-"""The checks that `mesosctl verify` runs for high availability: the masters must agree on one elected leader.
-
-Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
-role. With `when=CONDITION`, the test runs only if the cluster meets the condition. With `once=True`, the test runs only
-once for the whole cluster.
-"""
+"""The checks that `mesosctl verify` runs for high availability: the masters must agree on one elected leader."""
 
 from testinfra.host import Host
 

@@ -1,9 +1,6 @@
 """The checks that `mesosctl verify` runs for the ingress, the HAProxy that routes requests to apps by host name.
 
 HAProxy must answer, its routes must match Marathon's current apps, and each route must lead to a task.
-
-Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
-role. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 import json

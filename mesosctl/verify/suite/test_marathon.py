@@ -1,8 +1,4 @@
-"""The checks that `mesosctl verify` runs for Marathon: its service, its leader, and its registration with Mesos.
-
-Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
-role. With `once=True`, the test runs only once for the whole cluster.
-"""
+"""The checks that `mesosctl verify` runs for Marathon: its service, its leader, and its registration with Mesos."""
 
 from testinfra.host import Host
 

@@ -1,9 +1,4 @@
-"""The checks that `mesosctl verify` runs for ZooKeeper: each server's configuration and service, and the quorum.
-
-Each test is one check, and its docstring is its title in the report. `@check(ROLE)` runs a test on each host with that
-role. With `when=CONDITION`, the test runs only if the cluster meets the condition. With `once=True`, the test runs only
-once for the whole cluster.
-"""
+"""The checks that `mesosctl verify` runs for ZooKeeper: each server's configuration and service, and the quorum."""
 
 from collections.abc import Callable
 
