@@ -357,7 +357,7 @@ def _load_per_cpu(value: str) -> float:
     `value` has the load average and the number of processors, as in `1.50 4`.
     """
     load, _, processors = value.partition(" ")
-    return float(load) / int(processors) if processors.isdigit() and int(processors) else 0.0
+    return float(load) / int(processors) if processors.isdecimal() and int(processors) else 0.0
 
 
 def _parse_mount(value: str) -> tuple[str, Mount]:

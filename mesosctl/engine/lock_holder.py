@@ -55,7 +55,7 @@ class Holder:
             run=run,
             owner=owner or "an unknown user",
             control_machine=control_machine,
-            control_pid=int(client) if client.isdigit() else None,
+            control_pid=int(client) if client.isdecimal() else None,
             since=time.time() - int(age) if age else None,
             expires=time.time() + int(remaining),
             action=action,

@@ -87,7 +87,7 @@ def read(answer: PrintedValues) -> SshFacts:
     port = answer.first("ssh_port")
     return SshFacts(
         login=answer.first("login"),
-        port=int(port) if port.isdigit() else None,
+        port=int(port) if port.isdecimal() else None,
         has_client_drop_ins=not answer.first("no_client_drop_ins"),
         authorized_keys=dict(_split_by_user(answer.all("authorized_keys"))),
         operator_keys=operator_keys,

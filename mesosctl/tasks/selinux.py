@@ -135,7 +135,7 @@ def _make_running_mode_command(facts: Facts, mode: SelinuxMode) -> Command:
 
 def _needs_kernel_argument(facts: Facts) -> bool:
     release = facts.os_version.partition(".")[0]
-    return facts.family == "redhat" and release.isdigit() and int(release) >= KERNEL_ARGUMENT_SINCE
+    return facts.family == "redhat" and release.isdecimal() and int(release) >= KERNEL_ARGUMENT_SINCE
 
 
 def _make_kernel_argument_command(*, wants_disabled: bool) -> Command:

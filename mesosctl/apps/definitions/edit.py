@@ -210,7 +210,7 @@ def _set_at_path(definition: Json, path: Sequence[str], value: Any, key: str) ->
 
 def _parse_index(items: list[Any], part: str, key: str) -> int:
     """Return a part of a key as an index into `items`. Raises UsageError if there is no such item."""
-    if not part.isdigit() or int(part) >= len(items):
+    if not part.isdecimal() or int(part) >= len(items):
         raise UsageError(
             f"{key}: the list has no item {part}", fix=f"its length is {len(items)}, and the first item is 0"
         )

@@ -61,7 +61,7 @@ def _check_lock(view: HostView) -> Problem:
     # missing fields. EXPIRY is a Unix time on the host's clock, so `now` must be the host's time too.
     run, _, expiry, _, owner = [*view.facts.lock.split(" ", 4), "", "", "", "", ""][:5]
     now = time.time() + view.facts.clock  # `clock` is the offset of the host's clock
-    if expiry.isdigit() and int(expiry) > now:
+    if expiry.isdecimal() and int(expiry) > now:
         message = f"{owner} is working on it (run {run}), for at most another {int(expiry) - now:.0f} seconds"
         return view.warning("lock", message, UNLOCK_ADVICE)
     return view.ok(

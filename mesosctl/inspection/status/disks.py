@@ -46,7 +46,7 @@ def parse_answer(answer: PrintedValues) -> dict[str, DiskSpace]:
     for line in answer.all("space"):
         *figures, mount_point = line.split(maxsplit=4)
         # df prints a dash for the inodes of a file system that does not count them.
-        free_kib, used_kib, free_inodes, inodes = (int(figure) if figure.isdigit() else 0 for figure in figures)
+        free_kib, used_kib, free_inodes, inodes = (int(figure) if figure.isdecimal() else 0 for figure in figures)
         disks[mount_point] = DiskSpace(free_kib * 1024, (free_kib + used_kib) * 1024, free_inodes, inodes)
     return disks
 

@@ -70,7 +70,7 @@ def _parse_attribute(text: str) -> Attribute:
 
 def _parse_range(text: str) -> Value.Range:
     begin, dash, end = text.strip().partition("-")
-    is_valid = dash and begin.isdigit() and end.isdigit() and int(begin) <= int(end)
+    is_valid = dash and begin.isdecimal() and end.isdecimal() and int(begin) <= int(end)
     if not is_valid:
         raise ValueError(f"Expecting a range such as 1-5, not '{text}'")
     return Value.Range(int(begin), int(end))

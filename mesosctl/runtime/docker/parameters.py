@@ -232,7 +232,7 @@ def _apply_publish(body: Json, value: str) -> None:
     ports, _, protocol = value.partition("/")
     # Pad the missing parts, which are those on the left, with empty strings.
     address, host_port, container_port = ("", "", *ports.rsplit(":", 2))[-3:]
-    if not container_port.isdigit() or (host_port and not host_port.isdigit()):
+    if not container_port.isdecimal() or (host_port and not host_port.isdecimal()):
         raise ValueError(f"'{value}' is not a mapping of one port")
     publish_port(body, int(container_port), host_port, protocol or "tcp", address)
 

@@ -47,7 +47,7 @@ def parse_size(text: str) -> int:
         raise ValueError(f"Expecting bytes with a unit (e.g., 32MB), not '{text}'")
     if match[2] not in _SIZE_UNITS:
         raise ValueError(f"Unknown bytes unit '{match[2]}'")
-    if not match[1].isdigit():
+    if not match[1].isdecimal():
         raise ValueError(f"Fractional bytes '{text}'")
     return int(match[1]) * _SIZE_UNITS[match[2]]
 

@@ -72,7 +72,7 @@ def find_members(*leaders: int) -> set[int]:
     """
     sessions = frozenset(leaders)
     session_members = {*leaders}
-    for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
+    for pid in (int(name) for name in os.listdir("/proc") if name.isdecimal()):
         with suppress(OSError):
             if os.getsid(pid) in sessions:
                 session_members.add(pid)

@@ -111,7 +111,7 @@ def _describe_expected(code: str, steps: Sequence[str], value: object) -> str:
 def _find_value(value: object, steps: Sequence[str]) -> object:
     """Return the part of a JSON value at the path `steps`, or None. The steps are keys and list indexes."""
     for step in steps:
-        if isinstance(value, list) and step.isdigit() and int(step) < len(value):
+        if isinstance(value, list) and step.isdecimal() and int(step) < len(value):
             value = value[int(step)]
         else:
             value = value.get(step) if isinstance(value, dict) else None

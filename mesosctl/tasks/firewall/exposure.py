@@ -33,7 +33,7 @@ class FirewallGap(NamedTuple):
 def overlaps(span: str, first: int, last: int) -> bool:
     """Return whether a firewall's port or range, such as `9000-9099`, has any of the ports from `first` to `last`."""
     start, _, end = span.partition("-")
-    return f"{start}{end}".isdigit() and int(start) <= last and first <= int(end or start)
+    return f"{start}{end}".isdecimal() and int(start) <= last and first <= int(end or start)
 
 
 class ExposedPort(NamedTuple):

@@ -136,7 +136,7 @@ def _find_packaged_python(facts: Facts) -> Python | None:
 
     if _is_rhel_8_or_9(facts):
         # An old minor release of RHEL may be pinned to its own repositories, which lack python3.12.
-        is_old = minor.isdigit() and int(minor) < PYTHON_312_SINCE[release]
+        is_old = minor.isdecimal() and int(minor) < PYTHON_312_SINCE[release]
         # In an installation without internet, the operator brings the OS packages along. `offered_python` is then the
         # name of the Python package among them.
         package = facts.offered_python or ("python3.11" if is_old else "python3.12")

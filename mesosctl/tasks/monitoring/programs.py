@@ -118,7 +118,7 @@ def is_os_older_than(facts: Facts, **releases: int) -> bool:
     The result is False for a system that is not listed.
     """
     release = facts.os_version.partition(".")[0]
-    return release.isdigit() and int(release) < releases.get(facts.os_id, 0)
+    return release.isdecimal() and int(release) < releases.get(facts.os_id, 0)
 
 
 def install_software(

@@ -52,7 +52,7 @@ def _matches_rule(rule: str, host: str, port: int) -> bool:
     # compared with the host.
     name, colon, rule_port = rule.rpartition(":")
     is_bare_ipv6 = ":" in name and not name.endswith("]")
-    if colon and rule_port.isdigit() and not is_bare_ipv6:
+    if colon and rule_port.isdecimal() and not is_bare_ipv6:
         if int(rule_port) != port:
             return False
         rule = name

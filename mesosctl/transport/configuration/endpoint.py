@@ -396,4 +396,4 @@ def _split_port(location: str) -> tuple[str, int | None]:
         address, _, port = location.partition(":")
     else:
         address, port = location, ""
-    return address, int(port) if port.isdigit() else None
+    return address, int(port) if port.isdecimal() else None

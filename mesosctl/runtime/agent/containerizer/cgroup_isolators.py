@@ -299,7 +299,7 @@ class MemoryIsolator(CgroupIsolator):
 
     def _format_megabytes(self, container_id: str, file_name: str) -> str:
         value = self._main.read(container_id, file_name).strip()
-        return f"{int(value) // MB}MB" if value.isdigit() else "unlimited"
+        return f"{int(value) // MB}MB" if value.isdecimal() else "unlimited"
 
     def read_usage(self, container_id: str) -> Json:
         usage_file, limit_file = (
@@ -310,7 +310,7 @@ class MemoryIsolator(CgroupIsolator):
         limit = self._main.read(container_id, limit_file).strip()
         return {
             "mem_total_bytes": int(self._main.read(container_id, usage_file)),
-            "mem_limit_bytes": int(limit) if limit.isdigit() else None,
+            "mem_limit_bytes": int(limit) if limit.isdecimal() else None,
             **read_memory_statistics(self._main.path(container_id)),
         }
 

@@ -271,7 +271,10 @@ class TestEdit:
         assert collect_changed_fields(app, None, [word]) == sent
         assert app == kept
 
-    @pytest.mark.parametrize("word", ["healthChecks.1.path=/", "healthChecks.x.path=/", "cmd.x=1", "id=b", "version=1"])
+    @pytest.mark.parametrize(
+        "word",
+        ["healthChecks.1.path=/", "healthChecks.x.path=/", "healthChecks.².path=/", "cmd.x=1", "id=b", "version=1"],
+    )
     def test_fields_that_are_none(self, word: str) -> None:
         with pytest.raises(UsageError):
             collect_changed_fields({"id": "/a", "cmd": "x", "healthChecks": [{}]}, None, [word])
