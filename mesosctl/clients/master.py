@@ -265,7 +265,7 @@ class Master:
 
     def fetch_last_statuses(self) -> dict[str, LastStatus]:
         """Return the last status of each task that the master knows, by task id. Unlike `tasks`, it has the reason."""
-        answer = _require_success(self._send_to_leader("POST", "/api/v1", {"type": "GET_TASKS"}), "GET_TASKS").json
+        answer = self._call("GET_TASKS").json
         groups = answer.get("get_tasks", {}).values() if isinstance(answer, dict) else ()
         tasks = (task for group in groups for task in group)
         return {task["task_id"]["value"]: _parse_status(task["statuses"][-1]) for task in tasks if task.get("statuses")}
@@ -363,12 +363,15 @@ class Master:
 
     def tear_down(self, framework_id: str) -> None:
         """Remove a framework and kill all its tasks. Its reservations and volumes are kept."""
-        call = {"type": "TEARDOWN", "teardown": {"framework_id": {"value": framework_id}}}
-        _require_success(self._send_to_leader("POST", "/api/v1", call), "TEARDOWN")
+        self._call("TEARDOWN", teardown={"framework_id": {"value": framework_id}})
 
     def _call_for_agent(self, kind: str, agent: Agent) -> None:
-        call = {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}
-        _require_success(self._send_to_leader("POST", "/api/v1", call), kind)
+        self._call(kind, **{kind.lower(): {"agent_id": {"value": agent.id}}})
+
+    def _call(self, kind: str, **fields: object) -> HttpAnswer:
+        """Make a call of the operator API."""
+        answer = self._send_to_leader("POST", "/api/v1", {"type": kind, **fields})
+        return _require_success(answer, kind, self._login_fix)
 
     def _get(self, path: str) -> Json:
         document = _require_success(self._send_to_leader("GET", path), path, self._login_fix).json
@@ -426,7 +429,7 @@ class Master:
             time.sleep(0.5)
 
 
-def _require_success(answer: HttpAnswer, request: str, fix: str = _MISSING_PASSWORDS_ADVICE) -> HttpAnswer:
+def _require_success(answer: HttpAnswer, request: str, fix: str) -> HttpAnswer:
     """Return the response, or raise MesosctlError if its status is 300 or higher. `fix` is the advice for a 401."""
     if answer.status < 300:
         return answer
