@@ -32,7 +32,7 @@ from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import add_json_aliases, common_routes, view_route
 from mesosctl.runtime.http.files import Files, ReadLogPage
 from mesosctl.runtime.http.log_level import LogLevel
-from mesosctl.runtime.http.pieces import LazyList, SharedResponses
+from mesosctl.runtime.http.pieces import SharedResponses
 from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.http.system import system_metrics
 from mesosctl.runtime.pages import page_routes
@@ -80,8 +80,7 @@ def make_routes(
         visible_flags = shown_flags if permit.allows("view_flags") else None
 
         def build_state() -> object:
-            # With `LazyList`, the items of long lists are formatted only while the response is being encoded.
-            state = views.state_view(make_authorized_view(agent, permit), address, visible_flags, started, LazyList)
+            state = views.state_view(make_authorized_view(agent, permit), address, visible_flags, started)
             return redact_for_caller(permit, state)
 
         return shared_responses.get_json(("state", permit.visibility_key), build_state)

@@ -15,7 +15,7 @@ from mesosctl.runtime.agent.core import CAPABILITIES, Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.statistics import Usage, collect_statistics, list_running_executors
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.pieces import LazyList, ListMaker, map_at_once
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.runtime.resources import Form, Resources, apply_checkpointed, summarize_resources
@@ -32,18 +32,11 @@ _ENDED_STATES = ("finished", "failed", "killed", "lost", "gone")
 _SCALARS = ("cpus", "mem", "disk", "gpus")
 
 
-def state_view(
-    agent: Agent,
-    address: ServerAddress,
-    flags: Mapping[str, str] | None,
-    started: float,
-    make_list: ListMaker = map_at_once,
-) -> Json:
+def state_view(agent: Agent, address: ServerAddress, flags: Mapping[str, str] | None, started: float) -> Json:
     """Return the JSON of `/state`: the agent's identity and resources, and its frameworks with their executors.
 
     `flags` are the agent's command-line flags, or None if the caller may not see them. `started` is the agent's start
-    time. `make_list(view, executors)` builds each list of executors. The default builds an ordinary list. Pass
-    `LazyList` to put that work off until the response is written.
+    time.
     """
     total = apply_checkpointed(agent.info.resources, agent.checkpointed)
     used = _sum_allocated(agent)
@@ -64,9 +57,9 @@ def state_view(
         "unreserved_resources_allocated": summarize_resources(used.select_unreserved()),
         "resource_providers": [],
         "attributes": attributes_view(agent.info.attributes),
-        "frameworks": [_framework_view(framework, make_list) for framework in agent.registry.frameworks.values()],
+        "frameworks": [_framework_view(framework) for framework in agent.registry.frameworks.values()],
         "completed_frameworks": [
-            _framework_view(framework, make_list) for framework in agent.registry.completed_frameworks.values()
+            _framework_view(framework) for framework in agent.registry.completed_frameworks.values()
         ],
     }
 
@@ -79,7 +72,7 @@ def state_view(
     return view
 
 
-def _framework_view(framework: FrameworkRecord, make_list: ListMaker) -> Json:
+def _framework_view(framework: FrameworkRecord) -> Json:
     """Return a framework as JSON. Executors whose container is gone are shown as completed."""
     info = framework.info
     live = [executor for executor in framework.executors.values() if executor.state is not ExecutorState.TERMINATED]
@@ -92,8 +85,8 @@ def _framework_view(framework: FrameworkRecord, make_list: ListMaker) -> Json:
         "failover_timeout": info.failover_timeout,
         "checkpoint": info.checkpoint,
         "hostname": info.hostname or "",
-        "executors": make_list(_executor_view, live),
-        "completed_executors": make_list(_executor_view, (*ended, *framework.completed)),
+        "executors": LazyList(_executor_view, live),
+        "completed_executors": LazyList(_executor_view, (*ended, *framework.completed)),
     }
 
     if info.roles:

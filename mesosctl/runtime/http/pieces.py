@@ -18,7 +18,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterable, Iterator, Sequence
 from functools import partial
 from inspect import isawaitable
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Generic, TypeVar
 from weakref import WeakKeyDictionary
 
 import msgspec
@@ -44,12 +44,6 @@ _turn_locks: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKe
 All large responses share this lock. So a small request waits for at most one piece, however many large responses are
 being built.
 """
-
-
-class ListMaker(Protocol):
-    """A function that makes the list of `view(item)` for each item: either `map_at_once` or the class `LazyList`."""
-
-    def __call__(self, view: Callable[[Any], object], items: Iterable[Any]) -> object: ...
 
 
 def map_at_once(view: Callable[[T], object], items: Iterable[T]) -> list[object]:

@@ -1,5 +1,6 @@
 """Volumes and tasks as the client reads them from an agent's `/state`."""
 
+import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import views
 from mesosctl.runtime.agent.volumes import volume_path
+from mesosctl.runtime.http.pieces import json_parts
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.tasks.mesos.flags import agent_flags
@@ -31,7 +33,8 @@ SOURCES = [
 
 def state_of(bench: Bench) -> Any:
     address = ServerAddress("127.0.0.1", 5051, "127.0.0.1", 5051, "a1")
-    return msgspec.json.decode(msgspec.json.encode(views.state_view(bench.agent, address, {"work_dir": "/w"}, 0.0)))
+    view = views.state_view(bench.agent, address, {"work_dir": "/w"}, 0.0)
+    return msgspec.json.decode(b"".join(asyncio.run(json_parts(view))))
 
 
 @pytest.mark.parametrize("source", SOURCES)

@@ -153,7 +153,7 @@ def test_a_list_is_settled_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     before = sorted(framework.tasks)
 
     async def scenario() -> bytes:
-        made = asyncio.create_task(json_parts(make_state_view(state, {}, None, LazyList)))
+        made = asyncio.create_task(json_parts(make_state_view(state, {}, None)))
         for _ in range(5):
             await asyncio.sleep(0)
         for task in [*framework.tasks.values()][::2]:
