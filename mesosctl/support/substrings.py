@@ -11,7 +11,7 @@ PIECE_LENGTH = 8
 class Substrings:
     """A set of strings that is indexed for finding them in texts.
 
-    `find_in` cuts the text into consecutive pieces of `MIN_FRAGMENT_LENGTH` (8) characters. Wherever a string of 16 or
+    `find_in` cuts the text into consecutive pieces of `PIECE_LENGTH` (8) characters. Wherever a string of 16 or
     more characters occurs in the text, it contains a whole piece, which begins at one of the string's offsets 0 to 7.
 
     So each such string is indexed under its 8-character slices at these eight offsets. The text is searched for the

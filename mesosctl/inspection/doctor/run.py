@@ -1,6 +1,6 @@
 """Runs `mesosctl doctor`: gathers the hosts' facts, queries the services, tests the agents, and lists the causes.
 
-`examine` is the entry point. It starts with the causes from `doctor.py`, and adds the causes that the other modules of
+`examine` is the entry point. It starts with the causes from `causes.py`, and adds the causes that the other modules of
 this package find.
 """
 

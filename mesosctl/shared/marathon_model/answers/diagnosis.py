@@ -208,8 +208,7 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
     start_seconds: float = 0.0
     """How long an instance may take to start.
 
-    For a failing health check, this is at least the longer of the check's delay and its grace period. The default grace
-    period of five minutes is ignored here, because a value that the user has not chosen says nothing about the app.
+    For a failing health check, this is at least the longer of the check's delay and its grace period.
     """
     interval_seconds: float = 0.0
     """The time between two checks. After an instance has started, it can take this long until a check notices."""
