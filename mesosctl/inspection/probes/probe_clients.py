@@ -129,7 +129,7 @@ def parse_url_results(host: str, printed: str) -> list[UrlProbe]:
         # The key `names` has a result for each URL. It is unrelated to the names probe.
         results = json.loads(printed).get("names", ())
     except ValueError:
-        message = "the probe has ended without a result"
+        message = f"the probe has failed, or has taken more than {_URLS_SECONDS} s"
         return [UrlProbe(host=host, app="all apps", url="the URLs", fault="connection", message=message)]
     return [
         UrlProbe(
