@@ -12,10 +12,9 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import predict_fits
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.doctor.work_causes import join_first_lines
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import MAX_LISTED_NAMES, host_list
+from mesosctl.support.text import MAX_LISTED_NAMES, host_list, join_first_lines
 
 ONE_HOST = "one-host"
 _CONSTRAINT = '["hostname", "GROUP_BY"]'

@@ -134,6 +134,12 @@ def list_some(names: Sequence[str], kind: str) -> str:
     return ", ".join(names[:MAX_LISTED_NAMES]) + (f" … ({len(names)} {kind})" if len(names) > MAX_LISTED_NAMES else "")
 
 
+def join_first_lines(lines: Sequence[str]) -> str:
+    """Join the first few lines, and say how many more there are."""
+    more = [f"and {len(lines) - MAX_LISTED_NAMES} more"] if len(lines) > MAX_LISTED_NAMES else []
+    return "\n".join([*lines[:MAX_LISTED_NAMES], *more])
+
+
 def host_list(names: Iterable[str], width: int) -> str:
     """Return a list of host names that is at most about `width` characters long.
 

@@ -10,12 +10,11 @@ from dataclasses import dataclass
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.inspection.doctor.work_causes import join_first_lines
 from mesosctl.inspection.probes import probe_clients
 from mesosctl.inspection.probes.probe_clients import NameProbe, NameResult, UrlProbe
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import MAX_LISTED_NAMES
+from mesosctl.support.text import MAX_LISTED_NAMES, join_first_lines
 
 _URL_FIXES = {
     "task": (

@@ -19,10 +19,10 @@ from mesosctl.clients.volumes import Volume
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inspection.doctor.largest_volumes import describe_largest
-from mesosctl.inspection.doctor.work_causes import join_first_lines
 from mesosctl.inspection.status.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
+from mesosctl.support.text import join_first_lines
 
 ID = "orphaned-volume"
 

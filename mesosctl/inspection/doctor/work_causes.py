@@ -23,7 +23,7 @@ from mesosctl.shared.lost_data import advise_on_lost_volume
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
 from mesosctl.support.expiry import AUTHORITY, BROWSER, KEYSTORE
-from mesosctl.support.text import MAX_LISTED_NAMES, list_some, printable
+from mesosctl.support.text import MAX_LISTED_NAMES, join_first_lines, list_some, printable
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
@@ -320,9 +320,3 @@ def _make_app_cause(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[
     """Return a cause whose evidence is Marathon's diagnosis of these apps."""
     evidence = join_first_lines([f"{app.id} is {app.status}: {app.message}" for app in apps])
     return Problem(id, hosts, evidence, fix, title=title, apps=tuple(app.id for app in apps))
-
-
-def join_first_lines(lines: Sequence[str]) -> str:
-    """Join the first few lines, and say how many more there are."""
-    more = [f"and {len(lines) - MAX_LISTED_NAMES} more"] if len(lines) > MAX_LISTED_NAMES else []
-    return "\n".join([*lines[:MAX_LISTED_NAMES], *more])

@@ -154,6 +154,13 @@ def adopt_operator_key(cluster: Cluster) -> None:
         _adopt_successor(state.operator_key, cluster.name)
 
 
+def read_keys(cluster: Cluster) -> Keys:
+    """Return the keys in use. Their fields are empty if there are none."""
+    state = ClusterState(cluster.state_dir)
+    with lock_state_folder(state):
+        return _load_keys(state)
+
+
 def stage_rotation(cluster: Cluster) -> Keys:
     """Create the successors of the keys in use. Successors that an interrupted rotation has left are reused.
 
@@ -242,9 +249,8 @@ def merge_keys_from_hosts(cluster: Cluster, facts: Mapping[str, Facts], *, store
 
 def mark_all_replaced(cluster: Cluster) -> Keys:
     """Return `Keys` in which no key is in use, and both the present and the staged keys count as replaced."""
+    keys = read_keys(cluster)
     state = ClusterState(cluster.state_dir)
-    with lock_state_folder(state):
-        keys = _load_keys(state)
     staged = [_read_public_half(_successor_path(path)) for path in (state.operator_key, state.node_key)]
     return Keys(replaced="\n".join(filter(None, (keys.replaced, keys.operator_public, keys.node_public, *staged))))
 

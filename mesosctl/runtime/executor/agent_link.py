@@ -10,7 +10,6 @@ The small HTTP/1.1 client is written here by hand, because importing aiohttp tak
 from __future__ import annotations
 
 import asyncio
-import os
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import suppress
@@ -19,6 +18,7 @@ from typing import Any, Protocol
 import msgspec
 
 from mesosctl.runtime.addresses import format_host_and_port
+from mesosctl.runtime.executor.log import log
 from mesosctl.runtime.executor.task_life import Identity
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.codec import decode, encode
@@ -30,7 +30,6 @@ from mesosctl.runtime.tls import load_client_tls
 from mesosctl.runtime.tls_choice import TlsChoice
 from mesosctl.shared.durations import parse_mesos_duration
 
-_STDERR = 2
 _MAX_BACKOFF_SECONDS = 1.0
 """The longest wait before the executor tries to reconnect to the agent.
 
@@ -204,12 +203,6 @@ class AgentLink:
                 await self._connection.call(encode(call))
             except (OSError, EOFError, CallRefusedError, ValueError) as error:
                 log(f"Cannot send to the agent: {error}")
-
-
-def log(text: str) -> None:
-    """Write a line to the sandbox's stderr."""
-    with suppress(OSError):  # a full disk must not stop the task
-        os.write(_STDERR, f"mesos-executor: {text}\n".encode(errors="replace"))
 
 
 _PATH = "/api/v1/executor"

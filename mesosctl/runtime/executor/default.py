@@ -19,10 +19,11 @@ from signal import SIGTERM
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import LoopClock
-from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, log, read_chunks
+from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, read_chunks
 from mesosctl.runtime.executor.checks.probes import IndirectProber
 from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.default_core import DefaultExecutor
+from mesosctl.runtime.executor.log import log
 from mesosctl.runtime.process.stop_order import PARENTS_FIRST_VARIABLE
 from mesosctl.runtime.process.task_process import role_environment
 from mesosctl.runtime.protocol.agent import Call, Response

@@ -25,10 +25,10 @@ from mesosctl.runtime.container_info import limit_of
 from mesosctl.runtime.docker.container import DockerContainer
 from mesosctl.runtime.docker.create import LABEL_TASK, ContainerSettings, build_create_request
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
-from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.probes import IndirectProber
 from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.command import CommandProgram
+from mesosctl.runtime.executor.log import log
 from mesosctl.runtime.executor.task_life import grace_seconds
 from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR_VARIABLE, DOCKER_SETTINGS_VARIABLE
 from mesosctl.runtime.protocol.codec import decode

@@ -11,8 +11,8 @@ import os
 import sys
 from collections.abc import Mapping
 
-from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.command import CommandProgram
+from mesosctl.runtime.executor.log import log
 from mesosctl.runtime.process.spawn import DOCKER_SETTINGS_VARIABLE, EXECUTOR_KIND_VARIABLE
 
 

@@ -272,7 +272,7 @@ class MovingCluster:
         self.master = Mock(agents=lambda: list(self.agents.values()))
         self.master.agent = self.master.find = lambda host: Agent("S1", host.name, "", True, "DRAINED")
         clock = SimpleNamespace(monotonic=lambda: self.site.clock.now(), sleep=self.sleep)
-        monkeypatch.setattr(routes, "read_json_body", body)
+        monkeypatch.setattr("mesosctl.runtime.marathon.api.context.read_json_body", body)
         monkeypatch.setattr(
             routes, "make_json_response", lambda request, value: msgspec.json.decode(msgspec.json.encode(value))
         )

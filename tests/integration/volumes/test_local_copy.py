@@ -312,7 +312,7 @@ def test_a_file_that_loses_its_copy_is_written_again_without_one(store: Store, a
 
     assert reader.retry_on_lost_copy(write) > ROWS
     assert [pause.local_copy for pause in reader.pauses] == [True, False]
-    reader.await_return(done="")
+    reader.stopper.await_return(done="")
 
 
 @pytest.mark.parametrize(("used_part", "is_copied"), [(0.4, True), (0.6, False)])
@@ -334,6 +334,6 @@ def test_the_volumes_of_an_instance_are_copied_in_one_pause_if_all_fit(
         assert instance_of(store, app).held_for == ("" if is_copied else "backup")
         assert [sum(map(len, stream)) // ROWS for stream in both] == [1, 1]
     assert [pause.local_copy for pause in reader.pauses] == [is_copied]
-    reader.await_return(done="")
+    reader.stopper.await_return(done="")
     for volume in volumes:
         Path(volume.path, "table").unlink()

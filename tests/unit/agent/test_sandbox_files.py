@@ -23,9 +23,9 @@ OUTSIDE_SANDBOXES = {
     "agent/real_use agent/recovery/processes docker/shell_stop process/processes process/spawn "
     "agent/containerizer/cgroup_isolators docker/cpu_weight docker/first_process process/control_groups "
     "agent/engine_watch agent/containerizer/open_files process/stop_order",
-    "the agent's own files": "agent/evictions agent/image_pruning agent/journal agent/nested/checkpoint "
-    "agent/private_images agent/recovery/checkpoint_reader agent/reserve agent/secret_files agent/trash "
-    "agent/volume_keeper agent/local_copies agent/foreign_images agent/image_origins agent/no_proxy",
+    "the agent's own files": "agent/checkpoint agent/image_pruning agent/journal agent/nested/checkpoint "
+    "agent/recovery/checkpoint_reader agent/reserve agent/secret_files agent/trash "
+    "agent/volume_keeper agent/local_copies agent/no_proxy",
     "files that an admin names": "agent/container_proxy agent/docker_garbage docker/parameters",
 }
 """Modules that never open a file of a task."""

@@ -113,9 +113,9 @@ class TestComponent:
 
 
 @for_all(WITH_PROGRAM)
-def test_a_program_exists_and_has_the_role_and_service_of_its_component(component):
+def test_a_program_exists_and_has_the_service_of_its_component(component):
     program = PROGRAMS[component.role]
-    assert (program.role, program.service) == (component.role, component.service)
+    assert program.service == component.service
     assert importlib.util.find_spec(f"{program.module}.__main__")
 
 
@@ -194,7 +194,7 @@ class TestAnsibleRole:
     def test_it_installs_what_the_service_needs(self, component, cluster):
         modules = self.modules(component)
         assert {"tools", "identity", *component.removal_modules} <= set(modules)
-        assert ("mesos_package" in modules) is bool(component.program)
+        assert ("mesos_package" in modules) is (component.role in PROGRAMS)
         files = [resource for resource in resources(modules, cluster, cluster.hosts[0]) if isinstance(resource, File)]
         assert unit_path(component) in [file.path for file in files]
 

@@ -46,7 +46,7 @@ def test_a_task_goes_on_while_the_disk_is_full(monkeypatch: pytest.MonkeyPatch) 
     async def run() -> str:
         container = DockerContainer(engine, ContainerSettings("", "c", "", "", "", 1.0, 1.0, enable_cfs=False))
         with monkeypatch.context() as patched:
-            patched.setattr("mesosctl.runtime.docker.output.os", Mock(wraps=os, write=write))
+            patched.setattr("mesosctl.runtime.atomic_files.os", Mock(wraps=os, write=write))
             return (await container.run({}, lambda _: None)).message
 
     assert asyncio.run(run()) == "Container exited with status 3"

@@ -5,12 +5,14 @@ The situations are those of Apache Mesos' own tests of partitions (see tests/dat
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
+from mesosctl.runtime.http.pieces import json_parts
 from mesosctl.runtime.master.views.frameworks import make_framework_view
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -35,7 +37,8 @@ def reconcile(cluster: Cluster, task_id: str, stream: str = "s1", agent_id: str 
 
 def tasks_of(cluster: Cluster) -> dict[str, list[tuple[str, str]]]:
     """What `/state` shows of the framework's tasks."""
-    view: Any = msgspec.to_builtins(make_framework_view(cluster.master.state.frameworks[FRAMEWORK]))
+    parts = asyncio.run(json_parts(make_framework_view(cluster.master.state.frameworks[FRAMEWORK])))
+    view = msgspec.json.decode(b"".join(parts))
     kinds = ("tasks", "unreachable_tasks", "completed_tasks")
     return {kind: [(each["id"], each["state"]) for each in view[kind]] for kind in kinds if view[kind]}
 

@@ -109,8 +109,7 @@ def test_exec_needs_ssh_only_for_docker_tasks_of_other_agents(monkeypatch):
 
     def entered(distribution, container_type):
         task = {"id": "web.1", "state": "TASK_RUNNING", "container": {"type": container_type}}
-        state = {"frameworks": [{"executors": [{"container": "c1", "tasks": [task]}]}]}
-        monkeypatch.setattr(TaskAgent, "_fetch_state", lambda agent: state)
+        monkeypatch.setattr(TaskAgent, "_list_tasks", lambda agent: [({"container": "c1"}, task)])
         connection = SimpleNamespace(cluster=cluster_with(distribution), marathon=None, format_command=str)
         return type(app_exec.find_exec_target(connection, "web", instance="h1", container=None, agent_user=None).open())
 

@@ -16,7 +16,6 @@ from urllib.parse import urljoin, urlsplit
 
 from mesosctl.runtime import raw_http
 from mesosctl.runtime.addresses import format_host_and_port
-from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.targets import (
     CancelAttempt,
     CommandTarget,
@@ -27,6 +26,7 @@ from mesosctl.runtime.executor.checks.targets import (
     Target,
     TcpTarget,
 )
+from mesosctl.runtime.executor.log import log
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.shared import client_tls
 
