@@ -154,7 +154,7 @@ def test_a_first_credential_for_agents_has_a_caution(cli):
     assert "locked out" in change.caution
 
 
-def test_deleting_the_line_that_opens_apps_without_labels_is_listed():
+def test_deleting_the_line_that_opens_apps_without_labels_is_listed(cli):
     without_line = "ingresses: [h]\n"
     with_default = f"{without_line}ingress: {{internal_networks: {json.dumps(PRIVATE_NETWORKS)}}}"
 
