@@ -106,10 +106,9 @@ def _format_steps(introduction: str, *commands: str) -> str:
 
 def _find_repository() -> str:
     """Return pip's URL of the Git repository that this mesosctl was installed from, or a placeholder."""
-    try:
-        origin = json.loads(metadata.distribution("mesosctl").read_text("direct_url.json") or "{}")
-    except metadata.PackageNotFoundError:
-        origin = {}
+    # In a clone, the metadata that a build has left may be found first. It does not have this file.
+    records = (found.read_text("direct_url.json") for found in metadata.distributions(name="mesosctl"))
+    origin = json.loads(next(filter(None, records), "{}"))
 
     if "vcs_info" in origin:
         return f"git+{origin['url']}"

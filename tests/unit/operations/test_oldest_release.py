@@ -138,7 +138,8 @@ def test_the_runtime_in_a_tarball_must_not_be_old(cli, program, version, ids):
     ],
 )
 def test_the_steps_name_the_repository_and_the_inventory(cli, monkeypatch, origin, url):
-    monkeypatch.setattr("importlib.metadata.distribution", lambda name: Mock(read_text=lambda _: json.dumps(origin)))
+    left_by_a_build, installed = Mock(read_text=lambda _: None), Mock(read_text=lambda _: json.dumps(origin))
+    monkeypatch.setattr("importlib.metadata.distributions", lambda name: [left_by_a_build, installed])
     [problem] = find_refusals(replace(cluster(), path=Path("my shop.yaml")), {"m1": with_runtime(MASTER, "0.11.0")})
     assert [line.strip() for line in problem.fix.splitlines()[1:]] == [
         f"pipx install --suffix=-0.12.0 {url}@506f8c269",
