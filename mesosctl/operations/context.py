@@ -163,7 +163,7 @@ class ClusterReader:
 
     @property
     def reached_hosts(self) -> list[Host]:
-        """The selected hosts that the survey has reached."""
+        """The selected hosts whose facts have been gathered."""
         return [host for host in self.limit.hosts if host.name in self.facts]
 
     @property

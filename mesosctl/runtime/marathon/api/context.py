@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -110,14 +111,15 @@ class Context:
         return self.writer.archive
 
 
-class Endpoint:
+class Endpoint(ABC):
     """The base of the classes that hold the handlers of one endpoint, such as `/v2/apps`."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
 
+    @abstractmethod
     def routes(self) -> list[web.RouteDef]:
-        raise NotImplementedError
+        """Return the endpoint's paths, each with its handler."""
 
 
 async def read_json_body(request: web.Request) -> Any:
