@@ -222,9 +222,10 @@ def test_kills_leave_time_and_choose_and_failures_delay(world: World) -> None:
 def test_ports_roles_and_constraints_choose_the_agent(world: World) -> None:
     hosts = [world.site.host(1), world.site.host(2)]
     port = FIRST_PORT + PORTS_OF_AN_AGENT * 2 + 5
-    base = {"cmd": "sleep 1000", "cpus": 0.01, "mem": 16}
+    # An app gets a random port by default, which could be the one that two others require.
+    base = {"cmd": "sleep 1000", "cpus": 0.01, "mem": 16, "portDefinitions": []}
     only_first: dict[str, dict[str, Any]] = {
-        "role": {"acceptedResourceRoles": [ROLE], "portDefinitions": []},
+        "role": {"acceptedResourceRoles": [ROLE]},
         "rack": {"constraints": [["rack", "LIKE", "r[13]"]]},
         "level": {"constraints": [["level", "IS", "1"]]},
         "zone": {"constraints": [["@zone", "CLUSTER", "zone1"]]},
