@@ -79,7 +79,8 @@ def wait_until_served(site: Site) -> None:
     """Wait until nginx answers at its port, through the ingress, and at its VIP from inside a container."""
 
     def serves_at_its_port() -> bool:
-        addresses = re.findall(rf"{site.agent.address}:\d+", show_app(site, "nginx"))
+        # The space excludes the URL of the service port, which admits only the cluster's hosts.
+        addresses = re.findall(rf" ({site.agent.address}:\d+)", show_app(site, "nginx"))
         return any(PAGE in read_page(address) for address in addresses)
 
     eventually(serves_at_its_port, PATIENCE, ignoring=(OSError,), interval=10)
