@@ -15,6 +15,12 @@ from tests.cluster.vagrant_desk import NETWORK, Desk
 from tests.helpers.tiers import needs
 
 COMMAND_SECONDS = 3000
+SHOW_CONDITION = """top -b -n 1 | head -n 20
+cat /sys/devices/system/clocksource/clocksource0/current_clocksource
+systemctl --failed --no-legend
+journalctl --boot --no-pager --priority=warning --lines=100
+journalctl --boot --no-pager --grep=DENIED --lines=20"""
+"""Tells an overloaded machine from one on which a service has failed or is denied something."""
 
 
 class Machine(NamedTuple):
@@ -60,6 +66,11 @@ class Site:
         assert done.returncode == 0, f"{machine.name}: {script}: {done.stderr.decode()}{done.stdout.decode()}"
         return done.stdout.decode().strip()
 
+    def print_condition(self) -> None:
+        for machine in self.hosts:
+            done = self.exec(machine.name, ["sh", "-c", SHOW_CONDITION])
+            print(f"\n{machine.name} after the failure:\n{done.stdout.decode()}{done.stderr.decode()}", flush=True)
+
     def cut_power(self) -> None:
         """Switch all machines off at once, and on again."""
         for action in ("destroy", "start"):
@@ -98,8 +109,11 @@ def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
 
     with libvirt.running(folder, has_kvm=has_kvm):
         earlier_volumes = libvirt.list_volumes()
+        made, earlier_failures = Site(release, hosts, desk), request.session.testsfailed
         try:
-            yield Site(release, hosts, desk)
+            yield made
+            if request.session.testsfailed > earlier_failures:
+                made.print_condition()
         finally:
             desk.run("vagrant", "destroy", "--force")
             # Vagrant keeps its copy of the box.
