@@ -46,7 +46,8 @@ def initialized(made: Lab, roles: dict[str, str], inventory: Path, *options: str
 def initialize(cluster: Cluster, roles: dict[str, str], *options: str) -> Cluster:
     made, inventory = cluster.lab, cluster.inventory
     hosts = [f"{name}={cluster.entry(name)}" for name in roles]
-    cluster.mesosctl("init", "--name", made.name, "--output", str(inventory), *options, *hosts)
+    name = () if "--name" in options else ("--name", made.name)
+    cluster.mesosctl("init", *name, "--output", str(inventory), *options, *hosts)
     cluster.edit(lambda document: document["ssh"].update(cluster.ssh_settings()))
     cluster.assign(**roles)
     cluster.mesosctl("hosts", "trust", "--yes")
