@@ -26,7 +26,7 @@ provisioner:
     group_vars:
       all:
         scenario_lab: mol-common
-        scenario_tests: "test_names or test_open_files_of_a_login"
+        scenario_tests: "test_access and (test_names or test_open_files_of_a_login)"
         scenario_before: []
 verifier:
   name: ansible
