@@ -9,23 +9,29 @@ has_unit() {
 	return 1
 }
 
+# has_socket PID PORT: whether the process listens there. Linux tells a socket's inode from 5.14 on.
+has_socket() {
+	for _fd in /proc/"$1"/fd/? /proc/"$1"/fd/?? /proc/"$1"/fd/1??; do
+		[ ! -S "$_fd" ] || while read -r _key _value; do
+			case $_key$sockets in ino:*" $2:$_value "*) return 0 ;; esac
+		done <"/proc/$1/fdinfo/${_fd##*/}"
+	done 2>/dev/null
+	return 1
+}
+
 # holds_port SERVICE PORT: whether a process of the unit, or of its HAProxy's unit, listens there.
-# Linux tells a socket's inode from 5.14 on.
 holds_port() {
 	for _group in /sys/fs/cgroup/system.slice/"$1".service /sys/fs/cgroup/systemd/system.slice/"$1".service \
 		/sys/fs/cgroup/*.slice/"$1"-haproxy.service /sys/fs/cgroup/systemd/*.slice/"$1"-haproxy.service; do
 		[ -d "$_group" ] || continue
 		for _file in "$_group"/cgroup.procs "$_group"/*/cgroup.procs; do
-			while read -r _pid; do
-				for _fd in /proc/"$_pid"/fd/? /proc/"$_pid"/fd/?? /proc/"$_pid"/fd/1??; do
-					[ ! -S "$_fd" ] || while read -r _key _value; do
-						case $_key$sockets in ino:*" $2:$_value "*) return 0 ;; esac
-					done <"/proc/$_pid/fdinfo/${_fd##*/}"
-				done
-			done <"$_file"
+			while read -r _pid; do ! has_socket "$_pid" "$2" || return 0; done <"$_file"
 		done
 	done 2>/dev/null
-	return 1
+
+	# An agent of Apache Mesos can be outside its unit's cgroup, but it remains the unit's main process.
+	_pid=$(systemctl show -p MainPID "$1.service" 2>/dev/null) || return 1
+	has_socket "${_pid#MainPID=}" "$2"
 }
 
 # Words `PORT:INODE`. Only a host with units of ours needs the inodes; `ss` costs half as much as the kernel's tables.
