@@ -170,6 +170,17 @@ def test_an_account_for_metrics_is_told_to_use_another(
     expect(page.locator("#login strong")).to_have_text("guest")
 
 
+def test_the_header_has_room_for_a_host_name(profile: BrowserContext, marathon: SecuredMarathon) -> None:
+    page = profile.new_page()
+    PasswordPrompt(page, account("ops"))
+    page.goto(marathon.url)
+    expect(page.locator("#link")).to_have_text("Live")
+    page.locator("h1 small").evaluate("host => { host.textContent = 'master-1.prod.example.com' }")
+
+    title, logout = page.get_by_role("heading", level=1).bounding_box(), button(page, "Log out").bounding_box()
+    assert logout["y"] < title["y"] + title["height"]
+
+
 def test_a_logout_closes_the_event_stream_and_admits_a_failure(
     profile: BrowserContext, marathon: SecuredMarathon
 ) -> None:
