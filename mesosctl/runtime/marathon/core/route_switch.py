@@ -93,7 +93,11 @@ class RouteSwitch:
         chosen = None if present and self._has_enough(app, groups, present) else self._choose_fallback(groups, present)
         if chosen != present:
             self._begin_lingering(app.id)
-        return max((instance.app for instance in groups[chosen]), key=config_version)
+
+        # A later definition may need different routes for these versions. They then stay with the one returned here.
+        working = [one.app for one in groups[chosen] if self.assessor.assess(one).state.is_working]
+        kept = [one.app for one in groups[chosen] if config_version(one.app) == config_version(previous)]
+        return max(working or kept or [one.app for one in groups[chosen]], key=config_version)
 
     def _has_enough(self, app: App, groups: _Groups, present: Routing) -> bool:
         """Return whether enough new instances are available to take over from those with the routing `present`."""

@@ -28,7 +28,8 @@ def shrink(scenario: Scenario, invariant: Invariant) -> Scenario:
     """Return a scenario that breaks the same invariant, and from which no step or option can be left out."""
 
     def still_fails(simpler: Scenario) -> bool:
-        return find_broken_invariant(simpler) is invariant
+        is_valid = simpler.web.declares_start and simpler.worker.declares_start
+        return is_valid and find_broken_invariant(simpler) is invariant
 
     for size in (16, 8, 4, 2, 1):
         for index in reversed(range(0, len(scenario.steps), size)):

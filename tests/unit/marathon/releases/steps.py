@@ -7,6 +7,7 @@ from random import Random
 
 import msgspec
 
+from mesosctl.shared.marathon_model.answers.release import LISTEN_SECONDS
 from tests.unit.marathon.releases.agents import HOSTS, Program, Routes, Timings
 
 WEB, WORKER = APPS = ("/web", "/worker")
@@ -41,6 +42,11 @@ class Shape(msgspec.Struct, frozen=True, repr_omit_defaults=True):
     minimum_capacity: float = 1.0
     over_capacity: float = 1.0
     timings: Timings = Timings()
+
+    @property
+    def declares_start(self) -> bool:
+        """Whether the definition allows for the time that a slow version needs to start."""
+        return self.has_health_check or self.timings.start <= LISTEN_SECONDS
 
 
 class Step(msgspec.Struct, frozen=True, repr_omit_defaults=True):
@@ -181,7 +187,7 @@ def _draw_shape(random: Random, *, may_depend: bool, is_full: bool) -> Shape:
         minimum_capacity=random.choice((1.0, 1.0, 1.0, 0.5, 0.0)),
         over_capacity=1.0 if is_full else random.choice((1.0, 1.0, 0.0)),
         timings=Timings(
-            start=_draw_seconds(random, 900 if has_health_check else 60),
+            start=_draw_seconds(random, 900 if has_health_check else LISTEN_SECONDS),
             stop=_draw_seconds(random, 900),
             spare_grace=random.choice((1, 10, 140)),
             interval=random.choice((2, 3, 5, 10, 30, 60)),
@@ -190,7 +196,7 @@ def _draw_shape(random: Random, *, may_depend: bool, is_full: bool) -> Shape:
     )
 
 
-def _draw_seconds(random: Random, longest: int) -> int:
+def _draw_seconds(random: Random, longest: float) -> int:
     """Return a time from 2 seconds to `longest`. Each order of magnitude is equally likely."""
     return round(2 * (longest / 2) ** random.random())
 

@@ -254,6 +254,16 @@ NAMED = {
     "tasks have started while there was no leader": Scenario(
         (Apply(WORKS), Wait(2), Elect(after=100), Scale(3, force=True), Apply(HANGS, force=True))
     ),
+    "two overrides right after an election leave the requests with the working version": Scenario(
+        (
+            Apply(HANGS, routes=Routes(name=2, password=2)),
+            Wait(12),
+            Elect(),
+            Apply(CRASHES, force=True, routes=Routes(index=1, name=1, password=1)),
+            Apply(CRASHES, force=True, routes=Routes()),
+        ),
+        routes=Routes(name=2),
+    ),
 }
 
 KNOWN_FAULTS = {
