@@ -10,8 +10,8 @@ from mesosctl.transport import Connection, TransportError
 
 COMMAND_SECONDS = 60.0
 """The timeout of one command. It can be short, because a check only reads the current state and never waits."""
-COMMANDS_AT_ONCE = 16
-"""How many commands run on a host at the same time."""
+COMMANDS_AT_ONCE = 8
+"""How many commands run on a host at the same time. On a slow host, more would use up each other's timeouts."""
 
 # `queue COMMAND` runs a command, and writes `STDOUT:STATUS` and `STDERR.` to descriptor 3, each followed by a NUL. The
 # endings keep the shell from removing trailing line breaks. The function starts no program of its own, because that

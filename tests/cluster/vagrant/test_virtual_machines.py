@@ -17,6 +17,8 @@ from tests.helpers.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(7200)]
 PATIENCE = 900.0
+CALM_LOAD = 1.5
+"""The load average per processor."""
 PAGE = "Welcome to nginx!"
 VIP = "web.marathon.l4lb.thisdcos.directory"
 PROFILES = "cut -d ' ' -f 1 /sys/kernel/security/apparmor/profiles"
@@ -91,10 +93,22 @@ def wait_until_served(site: Site) -> None:
     wait_for_output(site, f"{IN_STORE} timeout 30 wget -Y off -q -O - http://{VIP}/", PAGE)
 
 
+def wait_until_calm(site: Site) -> None:
+    """Wait for the end of the rush after a boot, in which an emulated machine answers checks too late."""
+
+    def read_loads() -> list[float]:
+        answers = (site.sh(machine, "nproc; cat /proc/loadavg").split() for machine in site.hosts)
+        return [float(load) / int(processors) for processors, load, *_ in answers]
+
+    eventually(lambda: max(read_loads()) < CALM_LOAD, PATIENCE, explain=lambda: str(read_loads()), interval=20)
+
+
 def assert_recovered(site: Site) -> None:
     wait_for_output(site, "mesosctl status", "status vagrant: green")
     wait_until_served(site)
     assert site.type(f"{IN_STORE} cat /data/row") == "kept\n"
+
+    wait_until_calm(site)
     assert "verify vagrant: passed" in site.type("mesosctl verify")
     site.type("mesosctl plan")
     unit_health.assert_healthy(site)
