@@ -19,7 +19,8 @@ SHOW_CONDITION = """top -b -n 1 | head -n 20
 cat /sys/devices/system/clocksource/clocksource0/current_clocksource
 systemctl --failed --no-legend
 journalctl --boot --no-pager --priority=warning --lines=100
-for unit in zookeeper mesos-master marathon; do journalctl --boot --no-pager --unit=$unit --lines=60; done
+journalctl --boot --no-pager --unit=marathon --lines=60
+tail -n 60 /var/log/zookeeper/zookeeper.log /var/log/mesos/mesos-master.INFO
 journalctl --boot --no-pager --grep=DENIED --lines=20"""
 """Tells an overloaded machine from one on which a service has failed or is denied something."""
 
