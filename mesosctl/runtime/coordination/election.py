@@ -78,7 +78,6 @@ class Election:
         self._releaser = SessionReleaser(url)
 
         self._info = info
-        self._session_timeout = session_timeout
         self._valid_until = 0.0
         self._own_node: str | None = None
         self._leading_node: str | None = None
@@ -91,7 +90,7 @@ class Election:
     @property
     def _check_timeout(self) -> float:
         """How many seconds a check may take. A leader waits only until its lease ends."""
-        return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self._session_timeout
+        return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self.session.timeout
 
     async def run(self) -> None:
         """Take part in the election until cancelled, and keep `leader` and `leads` up to date.
@@ -104,7 +103,7 @@ class Election:
             while True:
                 # Clear the event before the check, so that a change during the check causes another check.
                 self._check_due.clear()
-                pause = self._session_timeout / CHECKS_PER_TIMEOUT
+                pause = self.session.timeout / CHECKS_PER_TIMEOUT
                 if key := self.session.key:
                     self._releaser.register_session(key)
                     started_at = monotonic()
@@ -112,7 +111,7 @@ class Election:
                         async with asyncio.timeout(self._check_timeout):
                             await self._check()
                         # A slow check has used up part of the lease, so the next one must not be late too.
-                        pause = max(0.0, started_at + pause - monotonic())
+                        pause = max(0.0, started_at + self.session.timeout / CHECKS_PER_TIMEOUT - monotonic())
                     except TimeoutError:
                         log.warning("ZooKeeper is not responding")
                         pause = min(pause, RETRY_SECONDS)
@@ -186,7 +185,7 @@ class Election:
         leads = leading_node is not None and leading_node == self._own_node
         if leads:
             await self.session.set(f"{self.url.path}/{leading_node}", encode(self._info))
-        self._valid_until = started_at + self._session_timeout * LEASE_FRACTION
+        self._valid_until = started_at + self.session.timeout * LEASE_FRACTION
         self._publish_result(leader, leads=leads)
 
     async def _list_candidates(self) -> list[str]:

@@ -7,6 +7,7 @@ import signal
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, asynccontextmanager
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from kazoo.client import KazooClient
@@ -132,6 +133,24 @@ def test_a_candidate_that_stops_between_two_connections_frees_its_place(
         await restart
         async with another_client(zookeeper) as other:
             assert other.get_children(f"/{path}") == []
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(("requested", "granted"), [(TIMEOUT, TIMEOUT), (600.0, 60.0)])
+def test_a_lease_ends_before_the_session_that_zookeeper_has_granted(
+    zookeeper: ZooKeeper, path: str, requested: float, granted: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clock = Mock(return_value=0.0)
+    monkeypatch.setattr("mesosctl.runtime.coordination.election.monotonic", clock)
+
+    async def scenario() -> None:
+        async with candidate(zookeeper.url(path), "a", requested) as election:
+            await until(election, lambda: election.leads)
+            clock.return_value = granted / 2
+            assert election.has_valid_lease
+            clock.return_value = granted
+            assert not election.has_valid_lease
 
     asyncio.run(scenario())
 

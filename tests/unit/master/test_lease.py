@@ -32,6 +32,7 @@ class SlowSession:
 
     id = key = 1
     connected = True
+    timeout = SESSION_TIMEOUT
 
     def __init__(self, *_):
         self.delay = lambda: 0
