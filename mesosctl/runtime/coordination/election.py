@@ -88,6 +88,11 @@ class Election:
         return monotonic() < self._valid_until
 
     @property
+    def _check_interval(self) -> float:
+        """The seconds between two checks. They can change during a check, if the session connects meanwhile."""
+        return self.session.timeout / CHECKS_PER_TIMEOUT
+
+    @property
     def _check_timeout(self) -> float:
         """How many seconds a check may take. A leader waits only until its lease ends."""
         return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self.session.timeout
@@ -103,7 +108,7 @@ class Election:
             while True:
                 # Clear the event before the check, so that a change during the check causes another check.
                 self._check_due.clear()
-                pause = self.session.timeout / CHECKS_PER_TIMEOUT
+                pause = self._check_interval
                 if key := self.session.key:
                     self._releaser.register_session(key)
                     started_at = monotonic()
@@ -111,7 +116,7 @@ class Election:
                         async with asyncio.timeout(self._check_timeout):
                             await self._check()
                         # A slow check has used up part of the lease, so the next one must not be late too.
-                        pause = max(0.0, started_at + self.session.timeout / CHECKS_PER_TIMEOUT - monotonic())
+                        pause = max(0.0, started_at + self._check_interval - monotonic())
                     except TimeoutError:
                         log.warning("ZooKeeper is not responding")
                         pause = min(pause, RETRY_SECONDS)

@@ -171,13 +171,17 @@ class ZooKeeperSession:
         self._client.add_listener(self._notify_loop)
 
         self.timeout = timeout
-        """The seconds of silence that the session certainly survives. ZooKeeper may grant fewer than were asked for."""
+        """The session timeout in seconds: the requested one, or a shorter one if ZooKeeper has granted no more."""
+        self._follow_granted_timeout(timeout)
+
+    def _follow_granted_timeout(self, requested: float) -> None:
+        """Update `timeout` whenever the client connects to a server."""
         connect = self._client._connection._connect
 
         def connect_and_note_timeout(*address: object) -> tuple[float, float]:
             # kazoo reveals the granted timeout only through its timeout for reading, which is two thirds of it.
             read_milliseconds, connect_milliseconds = connect(*address)
-            self.timeout = min(timeout, read_milliseconds * 1.5 / 1000)
+            self.timeout = min(requested, read_milliseconds * 1.5 / 1000)
             return read_milliseconds, connect_milliseconds
 
         self._client._connection._connect = connect_and_note_timeout

@@ -18,7 +18,7 @@ from tests.helpers.waiting import eventually
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(7200)]
 PATIENCE = 900.0
 CALM_LOAD = 1.5
-"""The load average per processor."""
+"""The load average per processor below which a machine has finished booting."""
 PAGE = "Welcome to nginx!"
 VIP = "web.marathon.l4lb.thisdcos.directory"
 PROFILES = "cut -d ' ' -f 1 /sys/kernel/security/apparmor/profiles"
