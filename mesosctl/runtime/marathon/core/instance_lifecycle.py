@@ -42,6 +42,7 @@ from mesosctl.runtime.marathon.core.conditions import condition_of, is_host_stop
 from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.departures import Departures
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonEffects
+from mesosctl.runtime.marathon.core.grace_periods import compute_stop_seconds
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.host_sight import HostReachability
@@ -147,6 +148,8 @@ class InstanceLifecycle:
     def __post_init__(self) -> None:
         self.kills = KillQueue(self._options, self._clock, self._effects, self._departures, self._definition)
         self._unreachable = UnreachableTimers(self._clock, self._deactivate, self._expunge, self._reconcile_soon)
+        self._unknown_since: dict[str, dict[str, float]] = {}
+        """When this leader first heard of each running task that has no instance, by app id and task id."""
 
     def resume(self, instance: Instance) -> None:
         """Take over an instance from the store as the new leader: resume its kill, or restart its health checks."""
@@ -503,17 +506,25 @@ class InstanceLifecycle:
     def _handle_unknown_task(self, task_id: str, status: TaskStatus, condition: Condition) -> None:
         """Handle the status of a task that has no instance: kill the task, or report that it has ended.
 
-        Such a task was given up earlier, or belongs to an earlier Marathon.
+        Such a task was given up earlier, or is missing from a restored backup.
         """
+        app_id, instance_id = derive_app_and_instance_id(task_id)
         if condition.terminal:
             self._replaced.note_end(task_id)
-            app_id, instance_id = derive_app_and_instance_id(task_id)
+            self._unknown_since.get(app_id, {}).pop(task_id, None)
             self._publish(events.unknown_instance_terminated(instance_id, app_id, condition))
             # The task may have left volumes behind. Ask for offers, so that those can be released.
             self._launcher.look_for_unknown_reservation()
-        elif status.state not in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING):
-            # This kill is not queued. If it is lost, the next reconciliation reports the task again.
-            self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
+        elif status.state not in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST):
+            self._unknown_since.setdefault(app_id, {}).setdefault(task_id, self._clock.monotonic())
+            if status.state is not TaskState.TASK_KILLING:
+                # This kill is not queued. If it is lost, the next reconciliation reports the task again.
+                self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
+
+    def is_stopping_unknown_task(self, app: RunSpec) -> bool:
+        """Return whether a task of the app that has no instance is still within the app's grace period."""
+        earliest = self._clock.monotonic() - compute_stop_seconds(app, self._options)
+        return any(since > earliest for since in self._unknown_since.get(app.id, {}).values())
 
     def _deactivate(self, instance_id: str) -> None:
         """Mark an unreachable instance as inactive, so that it is replaced. It is kept in case its agent returns."""

@@ -285,6 +285,7 @@ class Marathon:
             assessor=self._assessor,
             good_versions=GoodVersions(clock, self.release_records, self._assessor, self.ports, self.serving.serves),
             rollbacks=self.rollbacks,
+            is_stopping_unknown_task=self._lifecycle.is_stopping_unknown_task,
             reconcile=self._reconcile_now,
             contain_errors=self._launcher.faults.contain_errors,
         )

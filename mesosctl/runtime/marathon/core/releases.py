@@ -67,6 +67,7 @@ class Releases:
     assessor: Assessor
     good_versions: GoodVersions
     rollbacks: Rollbacks
+    is_stopping_unknown_task: Callable[[RunSpec], bool]
     reconcile: Callable[[str], None]
     contain_errors: Callable[[str, str], AbstractContextManager[None]]
     _watches: dict[str, _Watch] = field(default_factory=dict)
@@ -224,7 +225,11 @@ class Releases:
 
     def _can_launch(self, diagnosis: Diagnosis) -> bool:
         """Return False while the app waits for something that says nothing about its new version."""
-        if not self.core.has_master or diagnosis.absent_hosts or (diagnosis.downloads and not diagnosis.failing):
+        if not self.core.has_master or diagnosis.absent_hosts:
+            return False
+        # A task that a restored backup lacks keeps its resources and its volume until it has stopped.
+        is_waiting = diagnosis.downloads or self.is_stopping_unknown_task(self.core.specs[diagnosis.id])
+        if is_waiting and not diagnosis.failing:
             return False
         if diagnosis.unhealthy and self.assessor.may_be_network(self.core.instances(diagnosis.id)):
             return False

@@ -264,16 +264,22 @@ NAMED = {
         ),
         routes=Routes(name=2),
     ),
+    "a restart waits while a task that the backup lacks holds its volume": Scenario(
+        (Apply(SLOW), Wait(10), Restore(), Restart()), Shape(has_volume=True, timings=Timings(stop=100))
+    ),
+    "a release waits for longer than its timeout while such tasks stop": Scenario(
+        (Apply(SLOW), Wait(90), Restore(), Apply(SLOW)),
+        Shape(has_health_check=True, has_volume=True, timings=Timings(stop=702)),
+    ),
+    "a crashing release is rolled back although such a task is stopping": Scenario(
+        (Apply(SLOW), Wait(90), Restore(), Apply(CRASHES)), Shape(timings=Timings(stop=100))
+    ),
 }
 
 KNOWN_FAULTS = {
     "a restart of a starting plain deployment forgets its ports, so a hanging release succeeds": (
         Scenario((Apply(SLOW, sender=PLAIN), Wait(5), Restart(force=True), Wait(8), Apply(HANGS, force=True))),
         Invariant.SUCCESS,
-    ),
-    "a sound release fails while a task that the backup lacks holds its volume": (
-        Scenario((Apply(SLOW), Wait(10), Restore(), Restart()), Shape(has_volume=True, timings=Timings(stop=100))),
-        Invariant.PROGRESS,
     ),
     "a cancelled drain is reported as rolled back before its instances listen": (
         Scenario((Kill(), Wait(3), Drain("a2"), Wait(1), Cancel()), Shape(first=SLOW)),
