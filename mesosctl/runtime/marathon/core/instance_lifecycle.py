@@ -522,7 +522,7 @@ class InstanceLifecycle:
                 self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
 
     def is_stopping_unknown_task(self, app: RunSpec) -> bool:
-        """Return whether a task of the app that has no instance is still within the app's grace period."""
+        """Return whether one of the app's tasks belongs to no instance, and still has time to stop after its kill."""
         earliest = self._clock.monotonic() - compute_stop_seconds(app, self._options)
         return any(since > earliest for since in self._unknown_since.get(app.id, {}).values())
 

@@ -227,7 +227,7 @@ class Releases:
         """Return False while the app waits for something that says nothing about its new version."""
         if not self.core.has_master or diagnosis.absent_hosts:
             return False
-        # A task that a restored backup lacks keeps its resources and its volume until it has stopped.
+        # After a restore, tasks that are not in the backup are killed. They hold their volumes until they have stopped.
         is_waiting = diagnosis.downloads or self.is_stopping_unknown_task(self.core.specs[diagnosis.id])
         if is_waiting and not diagnosis.failing:
             return False
